@@ -3,6 +3,7 @@ package webhook
 import (
 	"fmt"
 	"hash/maphash"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -157,14 +158,19 @@ const (
 	// is reported as not unique. Fewer prove nothing, because some senders change a detail of the body when
 	// they retry.
 	idReuseBodyThreshold = 3
+	// suspectIDThreshold is how many event IDs must each have had duplicates with two different bodies before the
+	// server logs a warning. That catches an order's ID that only three events share. It raises no finding, because
+	// a sender whose retries differ causes it too.
+	suspectIDThreshold = 3
 )
 
 // An eventIDReuseDetector notices when a webhook source's configured event ID does not identify a single event,
 // for example because the operator selected the subscription ID by mistake. Every event after the first would
 // then be dropped as a duplicate, while the sender gets success responses.
 type eventIDReuseDetector struct {
-	mu  sync.Mutex
-	ids []repeatedEventID // in LRU order, with the most recently duplicated ID last
+	mu       sync.Mutex
+	ids      []repeatedEventID // in LRU order, with the most recently duplicated ID last
+	suspects []string          // the first suspectIDThreshold IDs whose duplicates have differed
 }
 
 type repeatedEventID struct {
@@ -176,8 +182,8 @@ var bodyHashSeed = maphash.MakeSeed()
 
 // recordDuplicate tracks an event that was dropped as a duplicate, and returns how many more events now appear
 // to have been dropped by mistake. Drops count as mistakes once the same ID has arrived with
-// idReuseBodyThreshold different bodies.
-func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64) {
+// idReuseBodyThreshold different bodies. shouldWarn is true only once, when suspectIDThreshold is reached.
+func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (dropped int64, shouldWarn bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 
@@ -201,7 +207,13 @@ func (d *eventIDReuseDetector) recordDuplicate(id string, bodyHash uint64) (drop
 		}
 	}
 	d.ids = append(d.ids, seen)
-	return dropped
+
+	isNewSuspect := len(seen.bodyHashes) > 1 && !slices.Contains(d.suspects, id)
+	if !isNewSuspect || len(d.suspects) == suspectIDThreshold {
+		return dropped, false
+	}
+	d.suspects = append(d.suspects, id)
+	return dropped, len(d.suspects) == suspectIDThreshold
 }
 
 func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
@@ -209,7 +221,13 @@ func (h *Hook) checkEventIDReuse(id string, bodyHash uint64) {
 	if place == "" {
 		return
 	}
-	dropped := h.source.idReuse.recordDuplicate(id, bodyHash)
+
+	dropped, shouldWarn := h.source.idReuse.recordDuplicate(id, bodyHash)
+	if shouldWarn {
+		h.service.opts.Logger.Warn("webhooks with different bodies were dropped as duplicates; "+
+			"check that the source's --idempotency-key-from selects a value that is unique to each event",
+			slog.String("topic", h.topic.Name), slog.String("place", place))
+	}
 	if dropped == 0 {
 		return
 	}
