@@ -225,6 +225,34 @@ type webhookPushDeleteCmd struct {
 	connectionFlags
 }
 
-func (c *webhookPushDeleteCmd) Run(ctx context.Context, client *producer.Client) error {
-	return client.DeletePush(ctx, c.Topic, c.Consumer)
+func (webhookPushDeleteCmd) Help() string {
+	return `Deleting a push hides its open dead letters, so resend them first. The command says how many it has hidden. They are listed again once you set a push with the same name and dead-letter topic.`
+}
+
+// deadLetterCountTimeout keeps an unreadable dead-letter topic from holding up the deletion of a push.
+const deadLetterCountTimeout = 5 * time.Second
+
+func (c *webhookPushDeleteCmd) Run(ctx context.Context, std *stdio, client *producer.Client) error {
+	counting, cancel := context.WithTimeout(ctx, deadLetterCountTimeout)
+	defer cancel()
+	list, countErr := client.DeadLetters(counting, c.Topic, c.Consumer, producer.Page{Limit: 1})
+
+	if err := client.DeletePush(ctx, c.Topic, c.Consumer); err != nil {
+		return err
+	}
+
+	hidden := pluralize(list.Open, "open dead letter", "open dead letters")
+	switch {
+	case errors.Is(countErr, producer.CodeNotFound): // the server is too old to list dead letters
+		return nil
+	case countErr != nil, !list.Complete && list.Open == 0:
+		hidden = "any open dead letters, which could not be counted"
+	case list.Open == 0:
+		return nil
+	case !list.Complete:
+		hidden = "at least " + hidden
+	}
+	fmt.Fprintf(std.err, "oncelog: deleting the push has hidden %s; "+
+		"to undo that, set the push again with the same --dead-letter-topic\n", hidden)
+	return nil
 }

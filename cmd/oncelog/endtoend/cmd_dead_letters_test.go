@@ -28,6 +28,8 @@ func TestDeadLetterCommands(t *testing.T) {
 		sendSignedRequest(t, "POST", g.url+"/hooks/t", id, "text/plain", id)
 	}
 	g.awaitOpenDeadLetters("t", 3)
+	g.wantOutputContains(0, "push delete t shop", "has hidden 3 open dead letters")
+	g.wantOutputContains(0, "push set t shop "+h.URL+" --dead-letter-topic dead --max-attempts 1")
 	g.wantOutputContains(0, "dead-letters list t shop", "msg_", "500", "no such customer")
 	g.wantOutputContains(0, "story t evt_1", "dead-letter", "no such customer")
 	g.wantOutputContains(1, "story t evt_9", "unknown-key")
