@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
 	"github.com/oncelog/oncelog/openapi"
@@ -26,7 +27,7 @@ type webhookPushResendCmd struct {
 func (webhookPushResendCmd) Help() string {
 	return `Makes one attempt to deliver each selected record with its original id, and prints the result. If the target accepts a record, its dead letter is marked as resolved. The consumer's positions do not change.
 
-Records are resent in parallel, within the push's concurrency and rate limits. Records with the same key are resent in order.
+The oldest dead letters are resent first, in parallel, within the push's concurrency and rate limits. Records with the same key and partition are resent in order, but one that fails again does not hold back the later ones. The results are printed by partition and offset.
 
 The command exits with 1 unless all records were accepted. You can safely run it again.
 
@@ -41,24 +42,19 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 		return err
 	}
 
-	chosen, accepted, complete := 0, 0, true
-	for _, page := range pages {
-		r := deadLetterResender{
-			cmd:         c,
-			std:         std,
-			client:      client,
-			deadLetters: page.Items,
-			results:     make([]*resendResult, len(page.Items)),
+	r := deadLetterResender{cmd: c, std: std, client: client}
+	complete := true
+	for number, page := range pages {
+		for _, l := range page.Items {
+			r.deadLetters = append(r.deadLetters, listedDeadLetter{l, number})
 		}
-		if err := r.run(ctx); err != nil {
-			return err
-		}
-		chosen += len(page.Items)
-		accepted += r.accepted
 		complete = complete && page.Complete
 	}
+	if err := r.run(ctx); err != nil {
+		return err
+	}
 
-	switch {
+	switch accepted, chosen := r.accepted, len(r.deadLetters); {
 	case accepted < chosen:
 		return fmt.Errorf("the target has accepted %d of %s", accepted, pluralize(chosen, "record", "records"))
 	case !complete:
@@ -69,9 +65,7 @@ func (c *webhookPushResendCmd) Run(ctx context.Context, std *stdio, client *prod
 	return nil
 }
 
-// fetchSelectedDeadLetters returns the dead letters that the flags select, page by page. Dead letters that must
-// be resent in order carry the same queue number. The server numbers the queues separately for each page, so
-// the pages must not be merged.
+// fetchSelectedDeadLetters returns the dead letters that the flags select, page by page.
 func (c *webhookPushResendCmd) fetchSelectedDeadLetters(
 	ctx context.Context, client *producer.Client,
 ) ([]openapi.DeadLetterList, error) {
@@ -92,18 +86,19 @@ func (c *webhookPushResendCmd) fetchSelectedDeadLetters(
 	return pages, c.explainUnsupportedKeyFlag(err)
 }
 
-// A deadLetterResender resends one page of dead letters concurrently, and prints the results in page order.
+// A deadLetterResender resends dead letters concurrently, and prints the results in list order.
 type deadLetterResender struct {
 	cmd         *webhookPushResendCmd
 	std         *stdio
 	client      *producer.Client
-	deadLetters []openapi.DeadLetter
+	deadLetters []listedDeadLetter
 
-	mu       sync.Mutex      // guards the fields below
-	results  []*resendResult // one entry per dead letter; nil until its resend has finished
-	printed  int             // the index of the next result to print
-	accepted int
-	failure  error // the first fatal error; no new resend starts once it is set
+	mu         sync.Mutex      // guards the fields below
+	results    []*resendResult // one entry per dead letter; nil until its resend has finished
+	printed    int             // the index of the next result to print
+	accepted   int
+	failure    error // the first fatal error; no new resend starts once it is set
+	lastFailed int   // the index of the last dead letter that got a fatal error
 }
 
 // A resendResult is the server's response to resending one dead letter, or an error that affects only that dead
@@ -113,20 +108,54 @@ type resendResult struct {
 	err error
 }
 
-// run resends the dead letters. The server assigns each one to a queue that preserves the order of its record
-// key; queues run concurrently, and each queue is sent sequentially. An older server assigns no queues, so
-// everything is sent sequentially.
-func (r *deadLetterResender) run(ctx context.Context) error {
-	var queues [][]int // for each resend queue, the indexes of the dead letters that are still to be sent
-	queueIndex := map[int]int{}
-	for i, l := range r.deadLetters {
-		if _, known := queueIndex[l.ResendQueue]; !known {
-			queueIndex[l.ResendQueue] = len(queues)
-			queues = append(queues, nil)
+// run resends the dead letters, and prints the results.
+func (r *deadLetterResender) run(ctx context.Context) (err error) {
+	r.results = make([]*resendResult, len(r.deadLetters))
+	for _, round := range planResendRounds(r.deadLetters) {
+		if err = r.resendRound(ctx, round); err != nil {
+			break
 		}
-		queues[queueIndex[l.ResendQueue]] = append(queues[queueIndex[l.ResendQueue]], i)
 	}
 
+	// Results are printed in order, so a resend that was aborted by an error holds back all later results.
+	// Print those now.
+	for ; r.printed < len(r.results); r.printed++ {
+		r.printResult(r.printed)
+	}
+
+	if errors.Is(err, producer.CodeTooLarge) && r.cmd.All && r.cmd.Key == "" {
+		return r.explainBlockingDeadLetter()
+	}
+	return cmp.Or(r.failure, err)
+}
+
+// resendRound resends the dead letters with the given indexes. The server assigns each one to a queue that preserves
+// the order of its record key. An older server assigns no queues, so everything is sent sequentially.
+func (r *deadLetterResender) resendRound(ctx context.Context, round []int) error {
+	var queues [][]int
+	queueIndex := map[int]int{}
+	for _, i := range round {
+		number := r.deadLetters[i].ResendQueue
+		if _, known := queueIndex[number]; !known {
+			queueIndex[number] = len(queues)
+			queues = append(queues, nil)
+		}
+		queues[queueIndex[number]] = append(queues[queueIndex[number]], i)
+	}
+
+	err := r.resendQueues(ctx, queues)
+	if len(queues) == 1 || !errors.Is(err, producer.CodeTooLarge) {
+		return err
+	}
+
+	// When its list of closed dead letters is full, the server refuses one that has overtaken the oldest.
+	r.failure = nil
+	rest := slices.DeleteFunc(round, func(i int) bool { return r.results[i] != nil })
+	return r.resendQueues(ctx, [][]int{rest})
+}
+
+// resendQueues runs the queues concurrently, and sends the dead letters of each sequentially.
+func (r *deadLetterResender) resendQueues(ctx context.Context, queues [][]int) error {
 	err := fanout.Each(ctx, fanout.Numbers(len(queues)), func(q int) error {
 		for ; len(queues[q]) > 0 && !r.hasFailed(); queues[q] = queues[q][1:] {
 			if err := r.resend(ctx, queues[q][0]); err != nil {
@@ -135,13 +164,35 @@ func (r *deadLetterResender) run(ctx context.Context) error {
 		}
 		return nil
 	})
-
-	// Results are printed in order, so a resend that was aborted by an error holds back all later results.
-	// Print those now.
-	for ; r.printed < len(r.results); r.printed++ {
-		r.printResult(r.printed)
-	}
 	return cmp.Or(r.failure, err)
+}
+
+// explainBlockingDeadLetter prints how to close the oldest open dead letter, and returns the command's error. A server
+// whose list of closed dead letters is full has space only for that one, so another run would stop at the same place.
+func (r *deadLetterResender) explainBlockingDeadLetter() error {
+	oldest := -1
+	for i, result := range r.results {
+		isOpen := result == nil || result.Result != openapi.ResendAccepted
+		if isOpen && (oldest < 0 || r.deadLetters[i].At < r.deadLetters[oldest].At) {
+			oldest = i
+		}
+	}
+
+	const noSpace = "the server has no space to record more closed dead letters"
+	if oldest == r.lastFailed {
+		return errors.New(noSpace + ", not even the oldest open one")
+	}
+
+	command, how := "dead-letters dismiss", "Fix the cause and resend it, or give up its record with"
+	if result := r.results[oldest]; result == nil || errors.Is(result.err, producer.CodeOverloaded) {
+		command, how = "push resend", "Resend it alone with"
+	}
+
+	l := &r.deadLetters[oldest]
+	flags := fmt.Sprintf("--partition %d --offset %d%s", l.Partition, l.Offset, r.cmd.formatURLFlag())
+	fmt.Fprintf(r.std.err, "The oldest dead letter is still open, and blocks the others. %s:\n  %s\n",
+		how, advice.Command(command, flags, r.cmd.Topic, r.cmd.Consumer))
+	return errors.New(noSpace + "; close the oldest open one, and then run this command again")
 }
 
 func (r *deadLetterResender) hasFailed() bool {
@@ -161,7 +212,7 @@ func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil && !(r.cmd.hasAllOrKeyFlag() && isPerRecordError(err)) {
-		r.failure = cmp.Or(r.failure, err)
+		r.failure, r.lastFailed = cmp.Or(r.failure, err), i
 		return err
 	}
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/observe"
 	"github.com/oncelog/oncelog/store/reorder"
@@ -79,5 +81,88 @@ func TestPushesShareWritesToTheBucketAndReachAStandby(t *testing.T) {
 		if len(found) != 1 || found[0].Times != 40 {
 			w.t.Errorf("a standby with the wrong key has the findings %+v, want one that counts 40", found)
 		}
+	})
+}
+
+// holdDeadLetterFromBucket restarts the service with a bucket that stops responding for a while, just before the push
+// gives up on offset 0. It returns when that dead letter is stored locally. The caller must call stop.
+func (w *webhookEnv) holdDeadLetterFromBucket(delay time.Duration) (story func() (openapi.Story, error), stop func()) {
+	w.t.Helper()
+	ctx, objects := w.t.Context(), bucket.NewMemory()
+	var silentUntil atomic.Int64
+	slow := objects.Via(func(_ context.Context, _ bucket.Request, do func() error) error {
+		time.Sleep(time.Until(time.UnixMilli(silentUntil.Load())))
+		return do()
+	})
+	o := replica.Options{
+		Every:  100 * time.Millisecond,
+		Engine: bolt.Options{DiskReserve: -1},
+		Decorate: func(s *bolt.Store) store.Engine {
+			return observe.New(reorder.New(s, 0), slog.New(slog.DiscardHandler), "")
+		},
+	}
+	w.must(replica.Init(ctx, objects, "", o))
+	writer, err := replica.New(slow, w.t.TempDir(), o).Lead(ctx)
+	w.must(err)
+
+	for _, topic := range []string{"t", "dead"} {
+		_, err = writer.CreateTopic(ctx, topic, 1, store.DefaultConfig())
+		w.must(err)
+	}
+	var b batch.Builder
+	b.Add(&batch.Record{Value: []byte("a"), Timestamp: batch.NoTimestamp})
+	partition := store.Partition{Topic: "t"}
+	_, err = writer.Commit(ctx, store.Unit{Appends: []store.Append{{Partition: partition, Batch: b.Build()}}})
+	w.must(err)
+
+	refused := make(chan struct{})
+	w.respondWith(func(out http.ResponseWriter, _ *received) {
+		silentUntil.Store(time.Now().Add(delay).UnixMilli())
+		out.WriteHeader(http.StatusInternalServerError)
+		close(refused)
+	})
+	w.Close()
+	w.Service = webhook.Start(writer, w.options)
+	w.putPush(oneAttemptPush)
+	<-refused
+	w.respondWith(nil)
+	w.advance(500 * time.Millisecond)
+
+	in := webhook.StoryRequest{
+		Partition: partition,
+		Read:      func(r store.Read) (store.Records, error) { return writer.Read(ctx, r) },
+	}
+	return func() (openapi.Story, error) { return w.Story(ctx, &in) }, func() {
+		w.advance(2 * delay)
+		w.Close()
+		w.must(writer.Close())
+	}
+}
+
+func TestStoryWaitsForAnUnreplicatedDeadLetter(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		story, stop := w.holdDeadLetterFromBucket(2 * time.Second)
+		defer stop()
+		if got, err := story(); err != nil || got.Consumers[0].State != openapi.StoryDeadLetter {
+			w.t.Errorf("Story = %+v, %v; want the state dead-letter", got, err)
+		}
+	})
+}
+
+func TestStoryFailsWhileTheBucketIsAway(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		story, stop := w.holdDeadLetterFromBucket(8 * time.Second)
+		defer stop()
+		_, err := story()
+		w.wantCode(err, store.CodeCommitTimeout)
+	})
+}
+
+func TestResendClosesAnUnreplicatedDeadLetter(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		_, stop := w.holdDeadLetterFromBucket(2 * time.Second)
+		defer stop()
+		w.wantResend(0, "accepted")
+		w.wantOpen("")
 	})
 }

@@ -2,6 +2,7 @@ package letters
 
 import (
 	"encoding/json"
+	"strconv"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -25,12 +26,54 @@ func (v ConsumerView) Fit(changed *States) (_ *States, fits bool) {
 	return merged, !needsReserve || !v.passesOverOldest(merged)
 }
 
+// HasSpaceToResend reports whether the states could record that a dead letter was resent. The name of their
+// setting counts towards its size.
+func (v ConsumerView) HasSpaceToResend(l *DeadLetter, settingName string) bool {
+	changed, fits := v.Fit(v.Resolve(l, Resent))
+	return fits && len(settingName)+changed.encodedBytes() <= store.MaxSettingBytes
+}
+
+// Oldest returns the unresolved dead letter that was written first, or nil if there is none.
+func (v ConsumerView) Oldest() (oldest *DeadLetter) {
+	for l := range v.Unresolved(Position{}) {
+		if oldest == nil || l.AtMs < oldest.AtMs {
+			oldest = l
+		}
+	}
+	return oldest
+}
+
 // SpareBytes returns how much the states can grow before they reach their reserve. The result may be negative.
 func (v ConsumerView) SpareBytes() int { return maxUnreservedBytes - v.states.encodedBytes() }
 
-func (s *States) encodedBytes() int {
-	text, _ := json.Marshal(s) // strings and integers cannot fail
-	return len(text)
+// encodedBytes returns the length of the states' JSON. Each resend asks for it several times, and encoding thousands
+// of ranges is slow, so it encodes only the first range of each partition, and counts the digits of the others.
+func (s *States) encodedBytes() (n int) {
+	keepFirstRanges := func(all map[int][]offsetRangeState) map[int][]offsetRangeState {
+		firsts := map[int][]offsetRangeState{}
+		for partition, ranges := range all {
+			kept := min(1, len(ranges))
+			firsts[partition] = ranges[:kept]
+			for _, r := range ranges[kept:] {
+				n += len(",") + r.encodedBytes()
+			}
+		}
+		return firsts
+	}
+
+	short := *s
+	short.Resolved, short.Erased = keepFirstRanges(s.Resolved), keepFirstRanges(s.Erased)
+	text, _ := json.Marshal(&short) // strings and integers cannot fail
+	return n + len(text)
+}
+
+func (r offsetRangeState) encodedBytes() int {
+	var buffer [40]byte
+	digits := len(strconv.AppendInt(strconv.AppendInt(buffer[:0], r.first, 10), r.last, 10))
+	if r.state == ResentOrDismissed {
+		return digits + len("[,,2,4]")
+	}
+	return digits + len("[,,1]")
 }
 
 // mergeResolvedRanges returns a copy of s in which only an unresolved dead letter separates two ranges.

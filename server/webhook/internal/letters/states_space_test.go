@@ -62,3 +62,22 @@ func TestMergedRangesAreDismissedForOlderReleases(t *testing.T) {
 		t.Errorf("an older release reads %v and %v, want the state Dismissed", older, err)
 	}
 }
+
+func TestSpareBytesCountTheStoredForm(t *testing.T) {
+	t.Parallel()
+	spareOf := func(text string) (spare, stored int) {
+		states := ParseStates([]byte(text))
+		encoded, err := json.Marshal(states)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return new(Snapshot).ConsumerView(Owner{}, states).SpareBytes(), len(encoded)
+	}
+
+	emptySpare, emptyStored := spareOf(`{}`)
+	spare, stored := spareOf(`{"worker":true,"runs":{"0":[[0,0,1],[9,10,2],[99,123456789012,2,4]],"1":[],"12":null},` +
+		`"erased":{"3":[[1,2,3],[1000,1000,3]]}}`)
+	if got, want := emptySpare-spare, stored-emptyStored; got != want || want == 0 {
+		t.Errorf("the ranges count as %d bytes, want %d", got, want)
+	}
+}
