@@ -20,7 +20,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: a write to disk failed, or the store's files were deleted. The server refuses appends."
-          description: Read /readyz first. If oncelog.db was deleted, run oncelog backup before any restart, because the running server has the last copy; docs/recovery.md has the steps. If only a file of the journal was deleted, restart the server without killing it. After a failed write, no acknowledged records are lost. Check the log and the disk, restart the server, and run oncelog verify.
+          description: Read /readyz first. If oncelog.db was deleted, run oncelog backup before any restart, because the running server has the last copy; docs/recovery.md has the steps. If only a file of the journal was deleted, restart the server cleanly, without SIGKILL. After a failed write, no acknowledged records are lost. Check the log and the disk, restart the server, and run oncelog verify.
 
       - alert: OncelogStorageFull
         expr: oncelog_unready{code="storage-full"} == 1

@@ -61,15 +61,15 @@ func (s *Store) saveDeletedJournal() {
 // makeBackupDir creates the temporary directory of a backup. A backup is all that can save a deleted store, so it must
 // also work without the data directory.
 func (s *Store) makeBackupDir() (string, error) {
-	if s.watcher.Check() != disk.DatabaseDeleted {
-		return os.MkdirTemp(s.path, tempDirPattern)
+	if s.watcher.Check() == disk.DatabaseDeleted {
+		_ = os.MkdirAll(s.path, 0o700) // MkdirTemp fails too if this does
 	}
 
-	_ = os.MkdirAll(s.path, 0o700) // MkdirTemp fails too if this does
-	if dir, err := os.MkdirTemp(s.path, tempDirPattern); err == nil {
-		return dir, nil
+	dir, err := os.MkdirTemp(s.path, tempDirPattern)
+	if err == nil || !s.watcher.HasDatabaseLeftItsPath() {
+		return dir, err
 	}
 
-	// A service usually has no right to create its own data directory.
+	// The data directory was moved, or the server has no right to create it again, as is usual for a service.
 	return os.MkdirTemp("", "oncelog-"+tempDirPattern)
 }

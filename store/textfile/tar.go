@@ -16,7 +16,7 @@ const (
 // looksLikeTar reports whether the unread input begins with a tar header. It tests the checksum, because the oldest
 // variant has no magic number.
 func looksLikeTar(in *bufio.Reader) bool {
-	// A pipe's first record must not wait for more input, so look further only if this cannot be one.
+	// Waiting for a whole header would delay a pipe's first record, so wait only for input that is not text.
 	buffered, _ := in.Peek(min(in.Buffered(), tarHeaderBytes))
 	hasPadding := bytes.Contains(buffered, []byte("\x00\x00\x00\x00"))
 	wouldDelayLine := len(buffered) < tarHeaderBytes && bytes.Contains(buffered, []byte("\n"))

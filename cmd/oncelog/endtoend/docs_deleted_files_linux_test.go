@@ -77,7 +77,7 @@ func TestRecoveryOfADeletedJournal(t *testing.T) {
 
 func TestRepairAfterADeletedJournalAndAKill(t *testing.T) {
 	t.Parallel()
-	w, g := deleteFilesOfServer(t, "journal.*", "Do not kill it")
+	w, g := deleteFilesOfServer(t, "journal.*", "Do not use SIGKILL")
 	eventually(t, func() error { return g.logs.find("the records of the deleted journal have been saved", &struct{}{}) })
 	g.kill()
 

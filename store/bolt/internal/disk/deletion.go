@@ -23,7 +23,7 @@ const (
 func (d Deletion) Explain() (sentence, advice string) {
 	if d == JournalDeleted {
 		return "A file of the journal was deleted or replaced, so appends are refused.",
-			"Restart the server cleanly, with SIGTERM or Ctrl-C, which saves all records. Do not kill it."
+			"Restart the server cleanly, with SIGTERM or Ctrl-C, which saves all records. Do not use SIGKILL."
 	}
 	return "The file " + FileName + " was deleted or replaced, so appends are refused.",
 		"Run oncelog backup before any restart, because the running server has the last copy of the records. " +

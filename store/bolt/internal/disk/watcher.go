@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -42,11 +43,9 @@ func (w *Watcher) Open(dir string, health *Health) error {
 	return nil
 }
 
+// openFiles keeps a relative path relative, as the store does. An absolute one would lead elsewhere once a deployment
+// has renamed the working directory, or changed a symbolic link to it.
 func (w *Watcher) openFiles(dir string) (err error) {
-	// The program that embeds the store may change its working directory later.
-	if dir, err = filepath.Abs(dir); err != nil {
-		return err
-	}
 	if w.dir, err = os.OpenRoot(dir); err != nil {
 		return err
 	}
@@ -97,15 +96,16 @@ func (w *Watcher) Check() Deletion {
 		w.health.noteDeletion(DatabaseDeleted, w.database.Name())
 		return DatabaseDeleted
 	}
-	for _, file := range w.journal {
-		if w.isDeleted(file) {
-			w.health.noteDeletion(JournalDeleted, file.Name())
-		}
-	}
 
-	if !w.hasWarned && hasLeftItsPath(w.database) {
+	deleted, hasMoved := slices.IndexFunc(w.journal, w.isDeleted), hasLeftItsPath(w.database)
+	switch {
+	case deleted >= 0 && hasMoved: // the advice for a journal is a restart, which would not find the store
+		w.health.noteDeletion(DatabaseDeleted, w.database.Name())
+	case deleted >= 0:
+		w.health.noteDeletion(JournalDeleted, w.journal[deleted].Name())
+	case hasMoved && !w.hasWarned:
 		w.hasWarned = true
-		w.health.log.Warn("the store has been moved; records still go to its files, so restart the server on those",
+		w.health.log.Warn("the store is no longer at its path; before a restart, move it back or run oncelog backup",
 			slog.String("path", w.database.Name()))
 	}
 	return w.health.Deletion()

@@ -50,6 +50,7 @@ func TestWatcherTellsDeletedFilesFromMovedOnes(t *testing.T) {
 		{change: "rm -r data; touch data", want: DatabaseDeleted},
 		{change: "cp -R data copy; rm -r data; mv copy data", want: DatabaseDeleted},
 		{change: "cp data/oncelog.db .; mv oncelog.db data/", want: DatabaseDeleted},
+		{change: "mv data/oncelog.db .; rm -r data", want: DatabaseDeleted},
 		{change: "mv data moved; rm -r moved", want: DatabaseDeleted},
 		{before: linkedDir, change: "rm -r real", want: DatabaseDeleted},
 		{before: linkedFile, change: "rm oncelog.db", want: DatabaseDeleted, needsCounts: true},
