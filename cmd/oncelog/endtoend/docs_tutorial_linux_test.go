@@ -29,6 +29,10 @@ func TestTutorial(t *testing.T) {
 	page := testkit.Pages(t)["tutorial"]
 	adapted := strings.NewReplacer("127.0.0.1:8080", address, "/path/to/oncelog", checkout, "go mod tidy",
 		offlineTidy(checkout)).Replace(page)
+	// The server logs in the background, so on a busy machine the line of the third start may come after it is ready.
+	const awaitLogLine = `until [ "$(grep -c recovered server.log)" -ge 3 ] || ((++tries > 300)); do sleep 0.1; done; `
+	adapted = strings.Replace(adapted, "grep recovered", awaitLogLine+"grep recovered", 1)
+
 	var commands []string
 	shown := map[int]string{} // by index in commands
 	for _, m := range codeBlock.FindAllStringSubmatch(adapted, -1) {

@@ -58,10 +58,7 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 		t.Errorf("the log has %d bytes, want at least %d", before.Bytes, int64(batches)*batchBytes)
 	}
 
-	var recovered struct {
-		Partitions int    `json:"partitions"`
-		Duration   string `json:"duration"`
-	}
+	var recovered recoveredLine
 	eventually(t, func() error { return g.logs.find("recovered", &recovered) }) // the line is on its way through a pipe
 	if recovered.Partitions != 1 || recovered.Duration == "" {
 		t.Errorf(`the log line "recovered" has %+v, want 1 partition and a duration`, recovered)
@@ -74,6 +71,37 @@ func TestRecoveryOfLargeLog(t *testing.T) {
 	t.Logf("a log of %d bytes in %d segments, written in %v; recovery took %v, and the server was ready after %v",
 		before.Bytes, len(before.Segments), wrote.Round(time.Millisecond), recovered.Duration,
 		ready.Round(time.Millisecond))
+
+	expectReplayOfAtMost(t, g, segmentBytes/batchBytes)
+}
+
+// recoveredLine has the fields of the log line "recovered".
+type recoveredLine struct {
+	Partitions int    `json:"partitions"`
+	Snapshots  int    `json:"snapshots"`
+	Replayed   int64  `json:"replayed"`
+	Duration   string `json:"duration"`
+}
+
+// expectReplayOfAtMost kills a server with one partition after a checkpoint, and checks how many appends it replays.
+// Without the checkpoint, the number would depend on how much the write-ahead log happens to hold.
+func expectReplayOfAtMost(t *testing.T, g *serverProcess, most int64) {
+	t.Helper()
+	g.createTopic("other", 1, openapi.TopicConfig{})
+	g.appendTexts("other", "a")
+	_, err := g.client.TakeSnapshots(t.Context(), producer.SnapshotFilter{Topic: "other"}) // waits for a checkpoint
+	must(t, err)
+	g.kill()
+	g.start()
+
+	var got recoveredLine
+	eventually(t, func() error {
+		err := g.logs.find("recovered", &got)
+		return errorUnless(err == nil && got.Partitions == 2, "got the log line %+v, %v; want 2 partitions", got, err)
+	})
+	if got.Snapshots != 2 || got.Replayed < 1 || got.Replayed > most {
+		t.Errorf(`the log line "recovered" has %+v, want 2 snapshots and 1 to %d replayed appends`, got, most)
+	}
 }
 
 // expectSnapshotAtLastSegment checks that a topic with one partition has the snapshot that was taken when its last

@@ -130,9 +130,9 @@ func (p *testPartition) restart() (damaged []int64) {
 
 	rowtest.View(p.t, p.db, func(tx *bbolt.Tx) error {
 		warn := func(offset int64, _ error) { damaged = append(damaged, offset) }
-		table, _, err := p.snapshots.Recover(historyIn(tx), p.savedFirstOffset, uint64(p.savedEvents), warn)
+		recovered, err := p.snapshots.Recover(historyIn(tx), p.savedFirstOffset, uint64(p.savedEvents), warn)
 		if err == nil {
-			p.state = RestoreState(table, isNamed)
+			p.state = RestoreState(recovered.Table, isNamed)
 		}
 		return err
 	})
