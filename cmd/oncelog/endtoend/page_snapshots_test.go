@@ -33,7 +33,8 @@ func TestPageSnapshots(t *testing.T) {
 
 	p := openPage(t, g)
 	p.click(`.page-nav [href$="snapshots"]`)
-	p.waitForMainText("There are no snapshots yet.")
+	p.waitForMainText("No snapshots are listed yet.")
+	p.waitForMainText("keeps them for recovery without listing them")
 	p.clickButton("main", "Take snapshots")
 	p.waitForMainText("orders/1 at offset 13")
 	p.checkAppearance("snapshots")

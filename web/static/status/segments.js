@@ -77,7 +77,8 @@ function blockElement() {
  */
 function replaySentence(nextOffset, latest) {
   if (latest === undefined) {
-    return "No snapshot is listed yet. The server takes one when a new segment begins, at a clean shutdown, and on request.";
+    return "No snapshot is listed yet. The server takes one when a new segment begins, at a clean shutdown, and on request. " +
+      "It keeps others for recovery without listing them.";
   }
   const since = nextOffset - latest.offset;
   return since <= 0 ? "The latest snapshot covers all records, so a restart would replay no appends."

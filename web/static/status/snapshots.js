@@ -71,7 +71,9 @@ export function snapshots(topic) {
   const latest = h("section", { class: "panel", "aria-label": "Latest snapshots", hidden: true },
     h("div", { class: "links panel-head" }, h("h2", null, "The latest of each partition"), take),
     h("p", { class: "muted prose" }, "A snapshot saves the epoch, the next sequence and the last five batches of each producer in a partition. " +
-      "After a restart, the server loads it and replays only the appends that came later. Snapshots are taken automatically, for example when a new segment begins."),
+      "After a restart, the server loads it and replays only the appends that came later."),
+    h("p", { class: "muted prose" }, "Each partition lists its last eight snapshots from a new segment, a shutdown or a request. " +
+      "The server also takes snapshots as appends accumulate, and keeps them for recovery without listing them."),
     report, search, list.element, pages.element);
   const unsupported = h("p", { class: "note", hidden: true }, gatewayHasNone);
   const v = view({
@@ -84,7 +86,7 @@ export function snapshots(topic) {
       unsupported.hidden = page !== null;
       if (page !== null) {
         search.hidden &&= page.items.length === 0 && text === "";
-        list.sayIfEmpty(text === "" ? "There are no snapshots yet." : "Nothing matches.");
+        list.sayIfEmpty(text === "" ? "No snapshots are listed yet." : "Nothing matches.");
         list.showPage(page.items, `${pages.index()} ${text}`);
         pages.show(page.next);
       }

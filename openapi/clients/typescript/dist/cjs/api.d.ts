@@ -328,7 +328,7 @@ export interface paths {
         };
         /**
          * List snapshots
-         * @description Lists snapshots, sorted by topic, partition and offset.
+         * @description Lists each partition's last eight snapshots from a new segment, a shutdown or a request, sorted by topic, partition and offset. The server also takes snapshots as appends accumulate, and keeps them for recovery without listing them.
          *
          *     Scope: `consume`.
          */
