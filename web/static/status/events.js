@@ -14,13 +14,22 @@ const typeHeaders = ["x-github-event", "x-shopify-topic", "x-gitlab-event"];
 /** @type {(record: StoredRecord, names: string[]) => string | undefined} */
 const header = (record, names) => record.headers.find((x) => names.includes(x.name.toLowerCase()))?.value;
 
+// Control characters, the zero-width space, and all white space but the plain space.
+const invisible = /[\p{Cc}\u200b]|[^\S ]/gu;
+
 /**
- * Returns the key of a record as text; "" if it has none.
+ * Returns the key of a record for display; "" if it has none. A key that could be mistaken for another one, such as
+ * "anna " for "anna", is shown as a JSON string.
  * @param {StoredRecord} record
  * @returns {string}
  */
 export function keyText({ key, keyBase64 }) {
-  return key ?? (keyBase64 === undefined ? "" : textOf(bytesOf(keyBase64)) ?? keyBase64);
+  const text = key ?? (keyBase64 === undefined ? "" : textOf(bytesOf(keyBase64)) ?? keyBase64);
+  const isAmbiguous = /^[ "]| $| {2}/.test(text) || text.search(invisible) >= 0;
+  if (!isAmbiguous) {
+    return text;
+  }
+  return JSON.stringify(text).replace(invisible, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 /**
