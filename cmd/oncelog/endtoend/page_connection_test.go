@@ -76,11 +76,11 @@ func TestPagePollsWhileHidden(t *testing.T) {
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
 	p.reloadWith(fastTimers)
-	p.waitForText(`[data-fact="Open streams"]`, "1")
+	p.waitForText(`[data-fact="SSE connections"]`, "1")
 
 	p.setWindowState(cdpbrowser.WindowStateMinimized)
 	p.waitUntil(`document.hidden`)
-	p.waitForText(`[data-fact="Open streams"]`, "0")
+	p.waitForText(`[data-fact="SSE connections"]`, "0")
 	g.newManualProducer("orders", 0).wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, paidOrderJSON)
 	p.waitUntil(`document.title === "(1) oncelog"`)
 
@@ -90,7 +90,7 @@ func TestPagePollsWhileHidden(t *testing.T) {
 	g.start()
 	p.setWindowState(cdpbrowser.WindowStateNormal)
 	p.waitForText("#live", "live")
-	p.waitForText(`[data-fact="Open streams"]`, "1")
+	p.waitForText(`[data-fact="SSE connections"]`, "1")
 }
 
 // The title is all that can be seen of a background tab, so it also counts the findings about consumers.

@@ -129,6 +129,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	p.waitForText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
 	p.waitForText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
 	p.waitForText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
+	p.waitForText(`.lane:has([data-total="refused"]) dt`, "Serious refusals") // five requests were refused in all
 	p.waitForText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
 	p.waitForTotalsOfMetrics(g)
 }

@@ -42,6 +42,27 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	p.waitUntil(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
 }
 
+func TestPageListsEpochsAndSequences(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.newManualProducer("orders", 0).mustSend(7, 0, `1`)
+	g.newManualProducer("orders", 0).mustSend(2, 0, `1`, `2`, `3`)
+
+	p := openPage(t, g)
+	p.setViewport(360, 740)
+	p.visit("#/producers", "Producers – oncelog")
+	const visibleCells = `[...document.querySelectorAll('[data-column="epoch"], [data-column="lastSeq"]')]
+		.filter((e) => e.checkVisibility()).map((e) => e.textContent).join()`
+	p.waitUntil(visibleCells + ` === "2,3,7,1"`)
+	p.wantNoClippedTable()
+
+	p.setViewport(1440, 900)
+	p.clickButton("thead", "Epoch")
+	p.waitUntil(visibleCells + ` === "7,1,2,3"`)
+	p.clickButton("thead", "Next sequence")
+	p.waitUntil(visibleCells + ` === "2,3,7,1"`)
+}
+
 func TestPageFindsProducersByPartOfAName(t *testing.T) {
 	g := newPageServer(t)
 	const stock = "stock_movements_of_all_the_shops"

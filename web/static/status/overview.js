@@ -147,7 +147,7 @@ export function overview({ refresh }) {
   let limit = 12; // findings
   const more = h("button", { type: "button", onclick: () => { limit = Infinity; refresh(); } });
   const odd = panel("Recent events", others.element, calm, more);
-  const state = facts(["Data size", "Disk used", "Disk free", "Batches waiting for reordering", "Open streams", "Uptime"]);
+  const state = facts(["Data size", "Disk used", "Disk free", "Batches waiting for reordering", "SSE connections", "Uptime"]);
   const first = firstRun();
   const figures = h("section", { class: "panel", "aria-label": "The server" }, state.element);
   needed.hidden = lanes.element.hidden = odd.hidden = figures.hidden = true; // Nothing is known until show is called.
@@ -180,7 +180,7 @@ export function overview({ refresh }) {
         "Data size": e.store.recordBytes === undefined ? "unknown" : bytes(e.store.recordBytes),
         "Disk used": bytes(e.store.allocatedBytes ?? e.store.bytes),
         "Disk free": e.store.diskFreeBytes === undefined ? "unknown" : bytes(e.store.diskFreeBytes),
-        "Batches waiting for reordering": count(e.parked), "Open streams": count(e.streams), "Uptime": duration(Date.parse(e.at) - Date.parse(e.startedAt)),
+        "Batches waiting for reordering": count(e.parked), "SSE connections": count(e.streams), "Uptime": duration(Date.parse(e.at) - Date.parse(e.startedAt)),
       });
     },
   };
