@@ -66,9 +66,9 @@ export class NewestRecords {
     return { skip };
   }
 
-  /** @param {StoredRecord} record */
+  /** @param {StoredRecord & {partition?: number}} record names its partition only in a read of a whole topic */
   #add(record) {
-    const { partition, offset } = record;
+    const { partition = 0, offset } = record;
     this.#counts.set(partition, (this.#counts.get(partition) ?? 0) + 1);
 
     // After a skip, an idle partition returns its last records again. They must not count as new.
