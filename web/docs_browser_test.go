@@ -432,6 +432,61 @@ func TestDocsOnAPhone(t *testing.T) {
 	}
 }
 
+// The form for a batch is short, and sends nothing that the user has not asked for. Its optional parameters are one
+// click away.
+func TestDocsBatchFormIsShort(t *testing.T) {
+	testrun.Long(t)
+	p := openDocs(t)
+	p.setViewport(1280, 900)
+	p.open()
+	topic := eval[string](p, `document.querySelector("#topic").textContent`)
+	p.send(http.MethodPut, "/topics/"+topic, "{}", http.Header{})
+	p.send(http.MethodPost, "/producers", "", http.Header{})
+
+	const form = `document.querySelector("#operations-records-appendBatch")`
+	find := func(selector string) string { return fmt.Sprintf("%s.querySelector(%q)", form, selector) }
+	click := func(selector string) {
+		p.waitFor(find(selector))
+		eval[chromedp.Void](p, find(selector)+".click()")
+	}
+	visibleFields := func() []string {
+		return eval[[]string](p, `[...`+form+`.querySelectorAll("[data-param-name]")]
+			.filter(row => row.checkVisibility()).map(row => row.dataset.paramName)`)
+	}
+
+	click(".opblock-summary-control")
+	click(".try-out__btn")
+	p.waitFor(find("textarea") + "?.value")
+	for _, width := range []int64{390, 1280} {
+		p.setViewport(width, 900)
+		distance := eval[float64](p, find(".execute")+".getBoundingClientRect().bottom - "+form+".getBoundingClientRect().top")
+		if distance > 900 {
+			t.Errorf("at a width of %d px, Execute ends %.0f px below the heading, want at most 900", width, distance)
+		}
+		if got, want := visibleFields(), []string{"topic", "partition"}; !slices.Equal(got, want) {
+			t.Errorf("at a width of %d px, the form shows the fields %q, want %q", width, got, want)
+		}
+	}
+
+	click(".execute")
+	p.waitFor(find(".live-responses-table"))
+	curl := eval[string](p, find(".curl")+`.textContent.replace(/\\\n */g, "")`)
+	want := "curl -X 'POST' '" + p.url + "/topics/" + topic + "/partitions/0/batches' -H 'Content-Type: application/json' " +
+		`-d '{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":"a"},{"value":"b"},{"value":"c"}]}'`
+	if curl != want {
+		t.Errorf("got the command\n%s\nwant\n%s", curl, want)
+	}
+	if got := eval[string](p, find(".live-responses-table")+".textContent"); strings.Contains(got, "Request duration") {
+		t.Errorf("got %q, want no duration, because it would include the page's rendering", got)
+	}
+
+	click(".fold button")
+	p.waitFor(find(`.fold [aria-expanded="true"]`))
+	if got := visibleFields(); !slices.Contains(got, "pid") || !slices.Contains(got, "Prefer") {
+		t.Errorf("the unfolded form shows the fields %q, want also those from pid to Prefer", got)
+	}
+}
+
 // TestDocsTour follows the links of the page with the mouse.
 func TestDocsTour(t *testing.T) {
 	testrun.Long(t)

@@ -1,5 +1,6 @@
 // Shows the OpenAPI document of this server with Swagger UI, and lets it be tried.
-"use strict";
+
+import { formsPlugin, simplifyForms } from "./docs-forms.js";
 
 // The path of the server without the last slash: "", or "/log" behind a proxy.
 const root = new URL(".", location.href).pathname.slice(0, -1);
@@ -69,12 +70,13 @@ async function show() {
   spec.servers[0].url = root || "/"; // even if the proxy does not tell the server its prefix
   // Swagger UI fills in only the examples of parameters, and the document gives optional ones none.
   spec.paths["/topics/{topic}/records"].post.parameters.find((p) => p.name === "Idempotency-Key").example = "order-17";
+  simplifyForms(spec);
   document.getElementById("topic").textContent = topic;
   const ui = SwaggerUIBundle({
     spec,
     dom_id: "#operations",
     presets: [SwaggerUIBundle.presets.apis],
-    plugins: [oncelog],
+    plugins: [oncelog, formsPlugin],
     layout: "BaseLayout",
     validatorUrl: null, // by default it asks a server elsewhere
     queryConfigEnabled: false, // a link must not make this page show another document
@@ -83,7 +85,6 @@ async function show() {
     operationsSorter: byUse,
     defaultModelsExpandDepth: -1, // the schemas are shown with the operations
     syntaxHighlight: { activated: false },
-    displayRequestDuration: true,
     showMutatedRequest: false,
     responseInterceptor(response) {
       if (response.status === 201 && new URL(response.url).pathname === `${root}/producers`) {
