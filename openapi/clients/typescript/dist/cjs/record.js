@@ -24,7 +24,9 @@ function encode(topic, value, options) {
     if (Number.isNaN(timestamp?.getTime()))
         throw (0, errors_js_1.invalid)("the timestamp is an invalid Date");
     if (!headers && !timestamp && contentType === undefined && typeof key !== "object") {
-        return { topic, partition, key, json: `{${valueMember(value)}${key === undefined ? "" : `,"key":${JSON.stringify(key)}`}}` };
+        // join makes one string. A template would keep a tree of its parts, which slows the garbage collector down.
+        const json = ["{", valueMember(value), key === undefined ? "" : `,"key":${JSON.stringify(key)}`, "}"].join("");
+        return { topic, partition, key, json };
     }
     const pairs = headers && (Symbol.iterator in headers ? [...headers] : Object.entries(headers));
     const rest = JSON.stringify({
@@ -110,7 +112,9 @@ function keyByteString({ key, keyBase64 }) {
 }
 const toBase64 = (bytes) => btoa(byteString(bytes));
 function fromBase64(base64) {
-    const text = atob(base64);
+    return fromByteString(atob(base64));
+}
+function fromByteString(text) {
     const bytes = new Uint8Array(text.length);
     for (let i = 0; i < text.length; i++)
         bytes[i] = text.charCodeAt(i);
@@ -122,9 +126,13 @@ function route({ partition, key }, partitions, otherwise) {
         return partition ?? 0;
     return partition ?? (key === undefined ? otherwise() % partitions : partitionOf(key, partitions));
 }
+/** Returns a record key as UTF-8. For a short one, TextEncoder takes several times as long as a loop. */
+function keyBytes(key) {
+    return key.length <= 64 && !/\P{ASCII}/u.test(key) ? fromByteString(key) : new TextEncoder().encode(key);
+}
 /** Returns the partition for a record key, as Kafka's Java client (murmur2) and oncelog's other clients do. */
 function partitionOf(key, partitions) {
-    const data = typeof key === "string" ? new TextEncoder().encode(key) : key;
+    const data = typeof key === "string" ? keyBytes(key) : key;
     const m = 0x5bd1e995;
     const whole = data.length & ~3;
     let h = 0x9747b28c ^ data.length;
@@ -132,7 +140,8 @@ function partitionOf(key, partitions) {
         const k = Math.imul(data[i] | (data[i + 1] << 8) | (data[i + 2] << 16) | (data[i + 3] << 24), m);
         h = Math.imul(h, m) ^ Math.imul(k ^ (k >>> 24), m);
     }
-    data.subarray(whole).forEach((byte, i) => (h ^= byte << (8 * i)));
+    for (let i = whole; i < data.length; i++)
+        h ^= data[i] << (8 * (i - whole));
     if (whole < data.length)
         h = Math.imul(h, m);
     h = Math.imul(h ^ (h >>> 13), m);
