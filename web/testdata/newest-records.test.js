@@ -40,3 +40,13 @@ test("records that each fill a page are read to the end", () => {
   }
   assert.equal(positions(newest), "0/1 1/1");
 });
+
+test("each partition of a busy topic is read before the next skip", () => {
+  const newest = new NewestRecords(1);
+  for (const firstOffset of [0, 100]) {
+    for (const partition of [0, 1, 2]) {
+      assert.deepEqual(newest.addPage(records(partition, firstOffset, 2025, 2025, 2025), false), { skip: false });
+    }
+    assert.deepEqual(newest.addPage(records(0, firstOffset + 3, 2025), false), { skip: true });
+  }
+});

@@ -2,7 +2,8 @@
 //
 // Timestamps alone cannot tell, because senders choose them: an imported record may be years old. So records are
 // sorted first by the pass in which they were read. A pass is a series of requests that ends at the end of the topic.
-// Within a pass, each partition keeps its order, and timestamps only decide how the partitions are interleaved.
+// Within a pass, each partition keeps its order, and timestamps only decide how the partitions are interleaved. The
+// first pass can therefore leave out a partition whose last records all have old timestamps.
 
 /** @import { StoredRecord } from "./events.js" */
 
@@ -40,11 +41,12 @@ export class NewestRecords {
   /**
    * Adds a page of records. If the result says to skip, the reader has fallen behind, and must read the last `size`
    * records of each partition next. Otherwise it continues after this page.
-   * @param {StoredRecord[]} records
+   * @param {(StoredRecord & {partition?: number})[]} records
    * @param {boolean} atEnd no records follow this page
    * @returns {{skip: boolean}}
    */
   addPage(records, atEnd) {
+    const returnsToBacklog = records.some(({ partition = 0 }) => (this.#counts.get(partition) ?? 0) > 2 * this.#size);
     for (const record of records) {
       this.#add(record);
     }
@@ -57,8 +59,10 @@ export class NewestRecords {
       return { skip: false };
     }
 
-    // The last records alone can fill several pages. Skipping after every full page would then never reach the end.
-    const skip = [...this.#counts.values()].some((count) => count > this.#size);
+    // The last records of all partitions can fill several pages, and a skip starts again at partition 0. While reading
+    // them, skip only once the server returns to a partition, or a busy topic's later partitions would never be read.
+    const isReadingLastRecords = this.#pass === 0 || this.#hasSkipped;
+    const skip = isReadingLastRecords ? returnsToBacklog : [...this.#counts.values()].some((count) => count > this.#size);
     if (skip) {
       this.#hasSkipped = true;
       this.#counts.clear();
