@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/fanout"
@@ -96,6 +97,7 @@ type deadLetterResender struct {
 	mu         sync.Mutex      // guards the fields below
 	results    []*resendResult // one entry per dead letter; nil until its resend has finished
 	printed    int             // the index of the next result to print
+	printedAt  time.Time       // when the run began, or last printed something
 	accepted   int
 	failure    error // the first fatal error; no new resend starts once it is set
 	lastFailed int   // the index of the last dead letter that got a fatal error
@@ -110,7 +112,7 @@ type resendResult struct {
 
 // run resends the dead letters, and prints the results.
 func (r *deadLetterResender) run(ctx context.Context) (err error) {
-	r.results = make([]*resendResult, len(r.deadLetters))
+	r.results, r.printedAt = make([]*resendResult, len(r.deadLetters)), time.Now()
 	for _, round := range planResendRounds(r.deadLetters) {
 		if err = r.resendRound(ctx, round); err != nil {
 			break
@@ -180,7 +182,7 @@ func (r *deadLetterResender) explainBlockingDeadLetter() error {
 
 	const noSpace = "the server has no space to record more closed dead letters"
 	if oldest == r.lastFailed {
-		return errors.New(noSpace + ", not even the oldest open one")
+		return errors.New(noSpace + ", so not even the oldest one can be resent")
 	}
 
 	command, how := "dead-letters dismiss", "Fix the cause and resend it, or give up its record with"
@@ -190,8 +192,8 @@ func (r *deadLetterResender) explainBlockingDeadLetter() error {
 
 	l := &r.deadLetters[oldest]
 	flags := fmt.Sprintf("--partition %d --offset %d%s", l.Partition, l.Offset, r.cmd.formatURLFlag())
-	fmt.Fprintf(r.std.err, "The oldest dead letter is still open, and blocks the others. %s:\n  %s\n",
-		how, advice.Command(command, flags, r.cmd.Topic, r.cmd.Consumer))
+	fmt.Fprintf(r.std.err, "The oldest dead letter is still open, and blocks the others. %s:\n", how)
+	fmt.Fprintf(r.std.err, "  %s\n", advice.Command(command, flags, r.cmd.Topic, r.cmd.Consumer))
 	return errors.New(noSpace + "; close the oldest open one, and then run this command again")
 }
 
@@ -222,9 +224,19 @@ func (r *deadLetterResender) resend(ctx context.Context, i int) error {
 	}
 	for ; r.printed < len(r.results) && r.results[r.printed] != nil; r.printed++ {
 		r.printResult(r.printed)
+		r.printedAt = time.Now()
+	}
+
+	if time.Since(r.printedAt) >= maxResendSilence {
+		fmt.Fprintf(r.std.err, "oncelog: the target has accepted %d of %d records so far\n", r.accepted, len(r.results))
+		r.printedAt = time.Now()
 	}
 	return nil
 }
+
+// maxResendSilence is how long results may be held back before a line reports the progress. Without it, a run would
+// seem to hang while it resends the older dead letters of later partitions.
+const maxResendSilence = 5 * time.Second
 
 // printResult prints the result of resending dead letter i, if there is one.
 func (r *deadLetterResender) printResult(i int) {

@@ -43,8 +43,8 @@ func planResendRounds(deadLetters []listedDeadLetter) (rounds [][]int) {
 func orderOldestFirst(deadLetters []listedDeadLetter) []int {
 	continuesPartition := func(i int) bool { return deadLetters[i].Partition == deadLetters[i-1].Partition }
 
-	// After a seek, a record can have a newer dead letter than the records behind it. It takes their time, so that
-	// they do not overtake it. The server's times have a fixed length, so they sort as text.
+	// After a seek, a record can have a newer dead letter than the records behind it. It is sorted by their time,
+	// so that they do not overtake it. The server's times have a fixed length, so they sort as text.
 	times := make([]string, len(deadLetters))
 	for i := len(deadLetters) - 1; i >= 0; i-- {
 		times[i] = deadLetters[i].At
