@@ -2,7 +2,7 @@ package push
 
 import (
 	"context"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -38,10 +38,31 @@ func newPushConfig(o *Options, t *Target) *pushConfig {
 	}
 
 	cfg.ctx, cfg.cancel = context.WithCancel(context.Background())
-	cfg.positions = sync.OnceValues(func() ([]Position, error) {
+	cfg.positions = shareLookup(func() ([]Position, error) {
 		ctx, cancel := context.WithTimeout(cfg.ctx, seekCheckTimeout)
 		defer cancel()
 		return o.Log.Positions(ctx)
 	})
 	return cfg
+}
+
+// shareLookup returns a function that runs lookUp once, and gives all callers its result. Unlike with
+// sync.OnceValues, they wait on a channel. Waiting for I/O on a mutex stops the virtual clock of testing/synctest.
+func shareLookup(lookUp func() ([]Position, error)) func() ([]Position, error) {
+	var (
+		hasBegun  atomic.Bool
+		done      = make(chan struct{})
+		positions []Position
+		err       error
+	)
+
+	return func() ([]Position, error) {
+		if !hasBegun.Swap(true) {
+			positions, err = lookUp()
+			close(done)
+		}
+
+		<-done
+		return positions, err
+	}
 }
