@@ -45,7 +45,7 @@ func callWithSampleArguments(ctx context.Context, method reflect.Value) (err err
 
 	results := method.Call(arguments)
 	last := results[len(results)-1]
-	if reader, ok := last.Interface().(*producer.TopicReader); ok {
+	if reader, ok := reflect.TypeAssert[*producer.TopicReader](last); ok {
 		last = reflect.ValueOf(reader.Records(ctx))
 	}
 	if last.Kind() == reflect.Func {
@@ -54,7 +54,7 @@ func callWithSampleArguments(ctx context.Context, method reflect.Value) (err err
 		}
 	}
 
-	err, _ = last.Interface().(error)
+	err, _ = reflect.TypeAssert[error](last)
 	return err
 }
 
@@ -65,6 +65,8 @@ func TestNoMethodTakesAnotherServicesResponseForSuccess(t *testing.T) {
 	for body, validFor := range map[string]map[string]bool{
 		`{"status":"ok"}`:  {"Ready": true},
 		`{}`:               {"Ready": true, "Limits": true, "Version": true},
+		`{"":0}`:           nil,
+		`{"pid":0,"epo`:    nil,
 		`null`:             nil,
 		`[]`:               nil,
 		`<p>Back soon</p>`: nil,

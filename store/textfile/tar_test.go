@@ -63,10 +63,22 @@ func TestReaderKeepsTextThatResemblesTar(t *testing.T) {
 	for _, text := range []string{
 		strings.Repeat("m", 257) + "ustar  " + strings.Repeat("d", 300) + "\n",
 		strings.Repeat("\x00", 600) + "a log after copytruncate\n",
+		"name\x00\x00\x00\x00" + strings.Repeat("1", 600), // it has digits in place of the checksum
 		"short\x00\x00\x00\x00",
 	} {
 		if got, err := io.ReadAll(textfile.NewReader(strings.NewReader(text))); string(got) != text || err != nil {
 			t.Errorf("got %q and %v, want %q", got, err, text)
+		}
+	}
+}
+
+func TestReaderDoesNotWaitForATarHeaderAfterText(t *testing.T) {
+	for _, first := range []string{`{"id":1}`, "zeros\x00\x00\x00\x00 in a line\n"} {
+		later := strings.NewReader("later")
+		in := textfile.NewReader(io.MultiReader(strings.NewReader(first), later))
+
+		if n, err := in.Read(make([]byte, 100)); n != len(first) || err != nil || later.Len() == 0 {
+			t.Errorf("%q: got %d bytes and %v, want only that text, without a further read", first, n, err)
 		}
 	}
 }
