@@ -35,11 +35,14 @@ func TestGuaranteeReorderedBatches(t *testing.T) {
 	forEachOrderProducer(t, func(t *testing.T, start orderProducerStarter) {
 		g := startOrdersServer(t, "--reorder-wait", "10s")
 		var delaying sync.Mutex
+		delay := 200 * time.Millisecond
 		p := start(t, startInterceptingProxy(t, g, func(_ http.ResponseWriter, r *http.Request) bool {
 			// One batch at a time is delayed, so that the next ones overtake it.
 			if strings.HasSuffix(r.URL.Path, "/batches") && delaying.TryLock() {
 				defer delaying.Unlock()
-				time.Sleep(200 * time.Millisecond)
+				time.Sleep(delay)
+				// On a busy machine, a client needs longer to fill the next batches.
+				delay = min(delay+100*time.Millisecond, 4*time.Second)
 			}
 			return false
 		}), "")
