@@ -258,6 +258,22 @@ func TestReplacedGrantKeepsItsPrecedence(t *testing.T) {
 	}
 }
 
+// A grant with the same claims under another name is no replacement, so it must not get ahead of older grants.
+func TestGrantWithANewNameComesLast(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	billing := withName("billing", shopGrant("produce"))
+	billing.JWT.Require = []string{"sub=billing"}
+	e.allowJWTs(withName("oldest", shopGrant("produce")))
+	e.allowJWTs(billing)
+	e.allowJWTs(withName("newest", shopGrant("produce")))
+
+	e.revoke("oldest")
+	if got := e.authenticate(bearer(shopToken("billing"))).Name; got != "billing" {
+		t.Errorf("the caller is %q, want billing", got)
+	}
+}
+
 func TestSubjectNeedsTheClaimSub(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
@@ -294,6 +310,30 @@ func TestOnlyAnExpiredJWTIsRetryable(t *testing.T) {
 			t.Errorf("an expired token gets %+v, want it to be retryable", refusal)
 		}
 	}
+}
+
+func TestServiceIsLockedOutOnlyIfItKeepsSendingAnExpiredJWT(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.allowJWTs(withName("billing", shopGrant("produce")))
+	token := shopToken("billing")
+	wantLockedOut := func(when, want string) {
+		t.Helper()
+		if isJWT, got := e.DescribeJWT(token); !isJWT || got != want {
+			t.Errorf("%s: DescribeJWT returns %t and the grant %q, want true and %q", when, isJWT, got, want)
+		}
+	}
+
+	caller := e.authenticate(bearer(token))
+	wantLockedOut("while the token is valid", "")
+
+	e.advance(time.Hour)
+	e.wantRefused(bearer(token), access.CodeUnauthenticated)
+	wantLockedOut("at its first refusal", "")
+
+	e.advance(30 * time.Second)
+	e.wantRefused(bearer(token), access.CodeUnauthenticated)
+	wantLockedOut("30 seconds later", caller.Grant)
 }
 
 func TestNewGrantForJWTsWorksWithoutAReload(t *testing.T) {

@@ -41,6 +41,14 @@ func TestKeysComeOnlyOverTLSOrLoopback(t *testing.T) {
 	}
 }
 
+func TestMalformedURLOfKeysIsRefused(t *testing.T) {
+	t.Parallel()
+	err := Address{Issuer: "shop", KeysURL: "https://keys.example:port/jwks"}.Check()
+	if err == nil || !strings.Contains(err.Error(), "not a URL") {
+		t.Errorf("got the error %v, want one that says that this is not a URL", err)
+	}
+}
+
 func TestFetch(t *testing.T) {
 	t.Parallel()
 	p := jwttest.StartProvider(t, jwttest.NewKey("k"))

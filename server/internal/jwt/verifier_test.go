@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -142,9 +143,10 @@ func TestClaimsMustSatisfyTheRule(t *testing.T) {
 	}{
 		{"oncelog", "", "iss", []any{"shop"}, []any{nil, "Shop", "shop/", []string{"shop"}}},
 		{"oncelog", "", "aud", []any{[]string{"wiki", "oncelog"}}, []any{nil, "wiki oncelog", "oncelog2", []string{}}},
-		{"", "", "aud", []any{nil, []string{}}, []any{"oncelog", "", []string{"wiki"}, fields{}}},
+		{"", "", "aud", []any{nil, json.RawMessage("null"), []string{}}, []any{"oncelog", "", []string{"wiki"}, fields{}}},
 		{"oncelog", "", "sub", []any{17}, []any{nil, "", []string{"anna"}}},
 		{"oncelog", "team=17", "team", []any{17, "17", []int{3, 17}}, []any{nil, 170, "17 3", fields{"17": 17}}},
+		{"oncelog", "/org/role=w", "org", []any{fields{"role": "w"}}, []any{[]string{"w"}}},
 		{"oncelog", "paid=true", "paid", []any{true, "true"}, []any{false, 1}},
 		{"oncelog", "ref=a=b", "ref", []any{"a=b"}, []any{"a"}},
 		{"oncelog", "team=*", "team", []any{"*"}, []any{"any"}},
