@@ -22,8 +22,10 @@ kafka-configs.sh() { bash "$kafka" tool kafka.admin.ConfigCommand "$@"; }
 `
 
 // The changelog says how to find and repair a topic that an older gateway has created with two replicas.
+//
+// The test is not parallel. The recipe describes all topics of the cluster, and Kafka's tool fails if another test
+// deletes one of them meanwhile.
 func TestKafkaRecipeRepairsATopicWithTwoReplicas(t *testing.T) {
-	t.Parallel()
 	k := testCluster(t)
 	g, admin := k.startGateway(), kadm.NewClient(k.client)
 	const partitions = 3
