@@ -74,6 +74,8 @@ func TestPageOfAWideProducerBeginsWithItsTrouble(t *testing.T) {
 	p.searchList("sequences", "/2")
 	p.waitForMainText("left a gap in partition 201")
 	p.waitForFirstTexts(partitions, "wide/201", "wide/250", "wide/2", "wide/20")
+	// The results for a part of the text can have the link too. A click on it hits another row if the list changes just then.
+	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")
 }
 
 func TestPageOfAWideTopicBeginsWithTotalsAndSettings(t *testing.T) {
@@ -105,6 +107,7 @@ func TestPageSearchesManyTopicsAndTheirSnapshots(t *testing.T) {
 	p.waitForFirstTexts(topics, "tenant-0", "tenant-1", "tenant-2")
 	p.searchList("topics", "-12")
 	p.clickButton("thead", "Topic")
+	p.waitForFirstTexts(topics, "tenant-129", "tenant-128")
 	p.followAndGoBack(`[href="#/topics/tenant-129"]`, "tenant-129")
 	p.waitForFirstTexts(topics, "tenant-129", "tenant-128")
 	p.do(chromedp.Reload())
@@ -117,6 +120,8 @@ func TestPageSearchesManyTopicsAndTheirSnapshots(t *testing.T) {
 	p.waitForFirstTexts(snapshotLinks, "tenant-50/0 at offset 0")
 
 	p.searchList("snapshots", "wide/20")
+	// The results for a part of the text can have the link too. A click on it hits another row if the list changes just then.
+	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")
 	p.followAndGoBack(`[href="#/snapshots/Wide/201/0"]`, "Snapshot of Wide/201")
 	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")
 	p.checkAppearance("many-snapshots")
