@@ -23,17 +23,6 @@ class Selection(NamedTuple):
         return {name: value for name, value in given.items() if value is not None}
 
 
-def copy_where(where: Where | None) -> Where | None:
-    """Copies the conditions for a generator, which would otherwise read them only at its first step."""
-    if isinstance(where, Mapping):
-        return {place: _copy_texts(texts) for place, texts in where.items()}
-    return None if where is None else _copy_texts(where)
-
-
-def _copy_texts(texts: str | Iterable[str]) -> str | Iterable[str]:
-    return list(texts) if isinstance(texts, Iterable) and not isinstance(texts, str) else texts
-
-
 def _conditions(where: Where) -> list[str]:
     if not isinstance(where, Mapping):
         return [where] if isinstance(where, str) else list(where)
