@@ -51,11 +51,9 @@ class DeadlineTest(Case):
 
     def test_request_for_an_id_has_the_deadline_of_its_record(self) -> None:
         topic = self.topic()
-        resumes = {"producer": "resumes", "resume": True}
-        cases = [("/producers", options) for options in ({}, {"producer": "named"}, resumes)]
-        for route, options in [*cases, ("/bookmarks", resumes)]:
-            with self.subTest(route, **options):
-                outage = Outage(route)
+        for options in ({}, {"producer": "named"}):
+            with self.subTest(**options):
+                outage = Outage("/producers")
                 outage.end.set()
                 log = Client(self.server.url, transport=outage, **options)
 
@@ -80,6 +78,20 @@ class DeadlineTest(Case):
             self.assertTrue(outage.began.is_set(), f"{value}: no id was requested")
 
         self.assertEqual(self.values(topic), ["first id", "overdue", "almost overdue"])
+
+    def test_import_that_was_paused_survives_one_failed_request(self) -> None:
+        for route in ("producers", "bookmarks"):
+            with self.subTest(route):
+                topic, outage = self.topic(route), Outage(f"/{route}")
+                outage.end.set()
+                log = Client(self.server.url, transport=outage, producer=topic, resume=True)
+
+                times = [time.monotonic(), *[math.inf] * 9]  # only the record is overdue
+                with mock.patch.object(log._server, "deadline", side_effect=times), log:
+                    log.send(topic, 1)
+
+                self.assertTrue(outage.began.is_set(), "no request has failed")
+                self.assertEqual(self.values(topic), [1])
 
     def test_deadline_for_an_id_is_renewed_once_in_an_outage(self) -> None:
         topic, outage = self.topic(), Outage("/producers")

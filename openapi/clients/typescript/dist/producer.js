@@ -119,7 +119,7 @@ export class Producer {
         try {
             const shape = await this.#topics.get(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
             if (this.#resumer)
-                await this.#resumer.load(waiting[0]?.deadline);
+                await this.#resumer.load();
             for (const sent of waiting)
                 this.#route(sent, shape);
         }

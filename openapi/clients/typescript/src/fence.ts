@@ -32,9 +32,9 @@ export class Fence {
   }
 
   /** Like `header`, but first claims the client's name if it has one. */
-  async claim(topic: string, deadline: number): Promise<FenceHeader | undefined> {
+  async claim(topic: string): Promise<FenceHeader | undefined> {
     const shouldClaim = this.#ids.name && performance.now() >= this.#claimsPausedUntil;
-    if (shouldClaim && (await this.#canSendHeader(topic))) await this.#claimName(deadline);
+    if (shouldClaim && (await this.#canSendHeader(topic))) await this.#claimName();
     return this.header(topic);
   }
 
@@ -46,9 +46,9 @@ export class Fence {
   }
 
   /** A program may be allowed to commit transactions, but not to claim its name. It then goes on without a fence. */
-  async #claimName(deadline: number): Promise<void> {
+  async #claimName(): Promise<void> {
     try {
-      await this.#ids.current(deadline);
+      await this.#ids.current();
     } catch (error) {
       if (!isClaimRefused(error)) throwAsNotApplied(error);
 

@@ -134,7 +134,7 @@ export class Producer {
     this.#unrouted.set(topic, waiting);
     try {
       const shape = await this.#topics.get(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
-      if (this.#resumer) await this.#resumer.load(waiting[0]?.deadline);
+      if (this.#resumer) await this.#resumer.load();
       for (const sent of waiting) this.#route(sent, shape);
     } catch (error) {
       if (this.#counted) this.#failure ??= error; // later records must not get their sequences

@@ -66,8 +66,8 @@ export class Resumer {
   }
 
   /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
-  load(deadline = this.#server.deadline()): Promise<void> {
-    this.#loading ??= this.#load(deadline);
+  load(): Promise<void> {
+    this.#loading ??= this.#load();
     return this.#loading;
   }
 
@@ -176,10 +176,11 @@ export class Resumer {
     console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
   }
 
-  async #load(deadline: number): Promise<void> {
+  /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
+  async #load(): Promise<void> {
     // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
-    const states = await this.#ids.claimedPlaces(deadline);
-    const items = new Map((await this.#fetchBookmarks(deadline)).map((item) => [`${item.topic}/${item.partition}`, item]));
+    const states = await this.#ids.claimedPlaces();
+    const items = new Map((await this.#fetchBookmarks()).map((item) => [`${item.topic}/${item.partition}`, item]));
 
     for (const state of states) {
       const item = items.get(`${state.topic}/${state.partition}`);
@@ -196,9 +197,9 @@ export class Resumer {
     });
   }
 
-  async #fetchBookmarks(deadline: number): Promise<Schemas["Bookmark"][]> {
+  async #fetchBookmarks(): Promise<Schemas["Bookmark"][]> {
     const url = path("producers", this.#name, "bookmarks");
-    const request = { member: "items", deadline };
+    const request = { member: "items", deadline: this.#server.deadline() };
     try {
       const { items } = await this.#server.call<Schemas["BookmarkList"]>("GET", url, request);
       this.#serverHasBookmarks = true;

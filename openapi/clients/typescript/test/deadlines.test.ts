@@ -94,6 +94,29 @@ test("records that have waited survive one failed request for an id", async (t) 
   assert.equal(requests, 6);
 });
 
+for (const [kind, route] of [["import", "producers"], ["import", "bookmarks"], ["transaction", "producers"]]) {
+  test(`a named producer's first ${kind} survives a pause and one failed request to /${route}`, async (t) => {
+    const name = await topic(`paused-${kind}-${route}`);
+    const clock = stopClock(t);
+    let hasFailed = false;
+    const pauseThenFailOnce: typeof fetch = async (url, init) => {
+      if (hasFailed) return fetch(url, init);
+      hasFailed = String(url).includes(`/${route}`);
+      if (hasFailed) return new Response("", { status: 502 });
+
+      clock.now += 130_000;
+      return fetch(url, init);
+    };
+    const log = new Client(server.url, { ...quiet, producer: name, resume: kind === "import", fetch: pauseThenFailOnce });
+
+    await (kind === "import" ? log.send(name, 1) : log.transaction((tx) => tx.send(name, 1)));
+    await log.close();
+
+    assert.ok(hasFailed, "no request has failed");
+    assert.deepEqual(await values(name), [1]);
+  });
+}
+
 test("the deadline for an id is renewed once in an outage", async (t) => {
   const name = await topic("renewed-once");
   const clock = stopClock(t);

@@ -126,7 +126,7 @@ class Resumer:
 
     def check_complete(self, topic: str | None = None) -> None:
         """Raises an error if the input has ended too early, in one topic or in any."""
-        self.load(self._server.deadline())  # after an empty input, nothing has asked the server yet
+        self.load()  # after an empty input, nothing has asked the server yet
         if error := self._short_input(topic):
             raise error
         if topic is None:
@@ -165,10 +165,16 @@ class Resumer:
         message = "the whole input is stored, but it had none of %s%s; another input may have used the same name"
         report(logging.WARNING, message, unreached[0], others)
 
-    def load(self, deadline: float) -> None:
-        """Learns, once, what earlier runs have stored. Raises "unsupported" if the server cannot check the input."""
+    def load(self) -> None:
+        """Learns, once, what earlier runs have stored. Raises "unsupported" if the server cannot check the input.
+
+        Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise
+        end the import. A backlog does not multiply the wait, because the producer stops after a failure.
+        """
         # The claim comes first: it fences earlier runs, so their bookmarks no longer change.
-        states = self._claim(deadline)["partitions"]
+        states = self._claim(self._server.deadline())["partitions"]
+
+        deadline = self._server.deadline()
         self._loading.run(partial(self._load_partitions, states, deadline), deadline)
 
     def _load_partitions(self, states: list[dict[str, Any]], deadline: float) -> None:

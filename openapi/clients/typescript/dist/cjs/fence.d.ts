@@ -4,7 +4,7 @@ export declare class Fence {
     #private;
     constructor(server: Server, ids: Identities);
     /** Like `header`, but first claims the client's name if it has one. */
-    claim(topic: string, deadline: number): Promise<FenceHeader | undefined>;
+    claim(topic: string): Promise<FenceHeader | undefined>;
     /** Returns the header for a write, or undefined if the client has not claimed a name, or cannot send the header. */
     header(topic: string): Promise<FenceHeader | undefined>;
 }

@@ -25,10 +25,10 @@ class Fence {
         this.#ids = ids;
     }
     /** Like `header`, but first claims the client's name if it has one. */
-    async claim(topic, deadline) {
+    async claim(topic) {
         const shouldClaim = this.#ids.name && performance.now() >= this.#claimsPausedUntil;
         if (shouldClaim && (await this.#canSendHeader(topic)))
-            await this.#claimName(deadline);
+            await this.#claimName();
         return this.header(topic);
     }
     /** Returns the header for a write, or undefined if the client has not claimed a name, or cannot send the header. */
@@ -39,9 +39,9 @@ class Fence {
         return { value: `${id.pid}/${id.epoch}`, onIgnored: () => this.#warnOnce(headerIsLost) };
     }
     /** A program may be allowed to commit transactions, but not to claim its name. It then goes on without a fence. */
-    async #claimName(deadline) {
+    async #claimName() {
         try {
-            await this.#ids.current(deadline);
+            await this.#ids.current();
         }
         catch (error) {
             if (!isClaimRefused(error))

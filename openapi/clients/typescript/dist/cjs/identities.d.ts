@@ -44,11 +44,11 @@ export declare class Identities {
     namedId: Schemas["ProducerID"] | undefined;
     constructor(server: Server, name: string | undefined);
     /** Returns the id that lanes begin with. */
-    current(deadline: number): Promise<Identity>;
+    current(deadline?: number): Promise<Identity>;
     /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
     offer(id: Schemas["ProducerID"]): boolean;
     /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
-    claimedPlaces(deadline: number): Promise<PartitionPlace[]>;
+    claimedPlaces(): Promise<PartitionPlace[]>;
     /** Returns where the sequence of a new lane begins. */
     place(topic: string, partition: number, deadline?: number): Promise<Place>;
     /**

@@ -39,7 +39,7 @@ class Identities {
         this.name = name;
     }
     /** Returns the id that lanes begin with. */
-    async current(deadline) {
+    async current(deadline = this.#server.deadline()) {
         const [claim, copies] = [this.#claimed(), this.#copies];
         const { pid, epoch } = await claim.wait(deadline);
         return { pid, epoch, claim, copies };
@@ -52,8 +52,8 @@ class Identities {
         return true;
     }
     /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
-    async claimedPlaces(deadline) {
-        return (await this.#claimed().wait(deadline)).partitions ?? [];
+    async claimedPlaces() {
+        return (await this.#claimed().wait(this.#server.deadline())).partitions ?? [];
     }
     /** Returns where the sequence of a new lane begins. */
     async place(topic, partition, deadline = this.#server.deadline()) {

@@ -8,7 +8,7 @@ export declare class Resumer {
     #private;
     constructor(server: Server, ids: Identities, name: string, checked: boolean);
     /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
-    load(deadline?: number): Promise<void>;
+    load(): Promise<void>;
     /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
     peek(topic: string): Shape | undefined;
     /** Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip. */

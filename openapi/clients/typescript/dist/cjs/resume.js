@@ -35,8 +35,8 @@ class Resumer {
         this.#checked = checked;
     }
     /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
-    load(deadline = this.#server.deadline()) {
-        this.#loading ??= this.#load(deadline);
+    load() {
+        this.#loading ??= this.#load();
         return this.#loading;
     }
     /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
@@ -135,10 +135,11 @@ class Resumer {
         const others = rest.length > 0 ? `, nor those in ${rest.length} more` : "";
         console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
     }
-    async #load(deadline) {
+    /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
+    async #load() {
         // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
-        const states = await this.#ids.claimedPlaces(deadline);
-        const items = new Map((await this.#fetchBookmarks(deadline)).map((item) => [`${item.topic}/${item.partition}`, item]));
+        const states = await this.#ids.claimedPlaces();
+        const items = new Map((await this.#fetchBookmarks()).map((item) => [`${item.topic}/${item.partition}`, item]));
         for (const state of states) {
             const item = items.get(`${state.topic}/${state.partition}`);
             const partition = this.#addPartition(state.topic, state.partition, state.nextSeq);
@@ -153,9 +154,9 @@ class Resumer {
                 console.warn(`oncelog: the program has ended without close(), and ${error.message}`);
         });
     }
-    async #fetchBookmarks(deadline) {
+    async #fetchBookmarks() {
         const url = (0, server_js_1.path)("producers", this.#name, "bookmarks");
-        const request = { member: "items", deadline };
+        const request = { member: "items", deadline: this.#server.deadline() };
         try {
             const { items } = await this.#server.call("GET", url, request);
             this.#serverHasBookmarks = true;

@@ -104,7 +104,7 @@ class Writer {
         const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
-        const fence = commits.length === 0 ? await this.#fence.claim(first.topic, deadline) : undefined;
+        const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
         const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
         const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
         const acks = [];
