@@ -158,7 +158,7 @@ func TestSubjectLeavesConnectionsForOthers(t *testing.T) {
 			t.Parallel()
 			l := newAuthEnv(t)
 			l.createTopic("t")
-			l.allowJWTs(t, access.Grant{Scopes: []string{"consume"}, Quota: c.quota})
+			l.allowJWTs(t, access.Grant{Scopes: []string{"produce", "consume"}, Quota: c.quota})
 			e, anna := listenWithConnectionLimit(t, l.env, c.connections), shopJWT("anna")
 
 			var streams []net.Conn
@@ -175,14 +175,58 @@ func TestSubjectLeavesConnectionsForOthers(t *testing.T) {
 
 			e.get("/topics/t/records", shopJWT("ben")).wantStatus(200)
 			if len(streams) < attempts {
-				if got := e.get("/topics/t", shopJWT("anna")).wantProblem("rate-limited"); !got.Retryable {
+				if got := e.get("/topics/t/records", shopJWT("anna")).wantProblem("rate-limited"); !got.Retryable {
 					t.Errorf("a renewed token got %+v, want a retryable refusal", got)
 				}
 			}
 
+			// Open streams never keep a subject from writing, and a finished request frees its place.
+			for range 33 {
+				e.get("/topics/t", anna).wantStatus(200)
+			}
+			e.doJSON("POST", "/topics/t/records", "1", anna).wantStatus(200)
+
 			streams[0].Close()
-			e.waitFor("the subject is served again", func() bool { return e.get("/topics/t", anna).status == 200 })
+			e.waitFor("the subject is served again", func() bool { return e.get("/topics/t/records", anna).status == 200 })
 		})
+	}
+}
+
+func TestSubjectWithManyStalledUploadsIsRefusedOverHTTP1(t *testing.T) {
+	t.Parallel()
+	l := newAuthEnv(t)
+	l.createTopic("t")
+	l.allowJWTs(t, access.Grant{Scopes: []string{"produce"}, Quota: access.Quota{Requests: 1000}})
+	e, anna := listenWithConnectionLimit(t, l.env, 128), shopJWT("anna")
+
+	for i := range 64 {
+		conn := dial(t, e)
+		fmt.Fprint(conn, requestHead("POST /topics/t/records", 1, anna, "Expect: 100-continue"))
+		if line, _ := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(line, " 100 ") {
+			t.Fatalf("upload %d got %q, want 100 Continue", i, line)
+		}
+	}
+
+	e.doJSON("POST", "/topics/t/records", "1", anna).wantProblem("rate-limited")
+	e.doJSON("POST", "/topics/t/records", "1", shopJWT("ben")).wantStatus(200)
+
+	transport := &http.Transport{Protocols: new(http.Protocols)}
+	transport.Protocols.SetUnencryptedHTTP2(true)
+	defer transport.CloseIdleConnections()
+
+	overHTTP2, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+"/topics/t", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	overHTTP2.Header.Set("Authorization", strings.TrimPrefix(anna, "Authorization: "))
+	response, err := transport.RoundTrip(overHTTP2)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+
+	if response.StatusCode != http.StatusOK {
+		t.Errorf("a new HTTP/2 connection got %s, want 200", response.Status)
 	}
 }
 
@@ -195,7 +239,7 @@ func listenWithConnectionLimit(t *testing.T, e *env, limit int) *env {
 	}
 
 	ended := make(chan error)
-	go func() { ended <- e.server.Listen(t.Context(), socket, server.ListenOptions{MaxConnections: limit}) }()
+	go func() { ended <- e.server.Listen(t.Context(), socket, server.ListenOptions{MaxConnections: limit, HTTP2: true}) }()
 	t.Cleanup(func() {
 		if err := <-ended; err != nil {
 			t.Error(err)

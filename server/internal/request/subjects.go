@@ -2,6 +2,7 @@ package request
 
 import (
 	"fmt"
+	"net/http"
 	"sync"
 
 	"github.com/oncelog/oncelog/server/access"
@@ -9,6 +10,23 @@ import (
 
 // maxRequestsPerSubject is how many requests a subject may have in flight while its issuer's connections are scarce.
 const maxRequestsPerSubject = 64
+
+// reservedShortRequests is how many short requests a subject may have in flight, however many streams it has. Streams
+// need never end, so an append that had to wait for one would be refused until its sender gave up.
+const reservedShortRequests = 32
+
+// requestCounts counts a subject's requests in flight.
+type requestCounts struct {
+	all   int
+	short int // those on routes without [Rule.Stream]
+}
+
+func (c *requestCounts) add(n int, isStream bool) {
+	c.all += n
+	if !isStream {
+		c.short += n
+	}
+}
 
 // activeSubjects tracks what each subject of a JWT uses, so that one cannot take the whole share of its issuer. It keeps
 // nothing for a subject that has no request in flight.
@@ -18,13 +36,13 @@ type activeSubjects struct {
 }
 
 type subjectUsage struct {
-	requests int // guarded by activeSubjects.mu
+	requests requestCounts // guarded by activeSubjects.mu
 	memory   callerMemoryUsage
 }
 
 // begin counts a subject's request and the memory that it will reserve. It returns how many other requests the subject
 // has in flight. The caller must call end.
-func (s *activeSubjects) begin(x *Exchange) (otherRequests int) {
+func (s *activeSubjects) begin(x *Exchange, isStream bool) (others requestCounts) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
@@ -36,17 +54,18 @@ func (s *activeSubjects) begin(x *Exchange) (otherRequests int) {
 
 	x.body.memory.subjectUsage.Store(&usage.memory.bodies)
 	x.responseMemory.subjectUsage.Store(&usage.memory.responses)
-	usage.requests++
-	return usage.requests - 1
+	others = usage.requests
+	usage.requests.add(1, isStream)
+	return others
 }
 
-func (s *activeSubjects) end(x *Exchange) {
+func (s *activeSubjects) end(x *Exchange, isStream bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	usage := s.byName[x.Caller.Name]
-	usage.requests--
-	if usage.requests == 0 {
+	usage.requests.add(-1, isStream)
+	if usage.requests.all == 0 {
 		delete(s.byName, x.Caller.Name)
 	}
 }
@@ -54,8 +73,14 @@ func (s *activeSubjects) end(x *Exchange) {
 // checkRequestsInFlight refuses a subject that is about to use up its issuer's connections. A quota on requests per
 // second does not prevent that, because stalled uploads and leaked long polls pile up at any rate. While there are
 // plenty of connections, a subject may have any number of streams.
-func (x *Exchange) checkRequestsInFlight(otherRequests int) error {
-	if otherRequests < maxRequestsPerSubject || !x.Meter.LimitsRequests() {
+func (x *Exchange) checkRequestsInFlight(r *http.Request, others requestCounts, isStream bool) error {
+	// HTTP/2 requests share connections, so a subject with a single connection would be refused its second one.
+	if r.ProtoMajor > 1 {
+		return nil
+	}
+
+	fitsReserve := !isStream && others.short < reservedShortRequests
+	if fitsReserve || others.all < maxRequestsPerSubject || !x.Meter.LimitsRequests() {
 		return nil
 	}
 
@@ -66,7 +91,7 @@ func (x *Exchange) checkRequestsInFlight(otherRequests int) error {
 	return &access.Error{
 		Code: access.CodeRateLimited,
 		Detail: fmt.Sprintf("the caller already has %d requests in flight, and may have %d while connections are scarce",
-			otherRequests, maxRequestsPerSubject),
+			others.all, maxRequestsPerSubject),
 		RetryAfter: 1,
 	}
 }

@@ -10,11 +10,11 @@ func TestSubjectIsForgottenWithItsLastRequest(t *testing.T) {
 	t.Parallel()
 	subjects := activeSubjects{byName: map[string]*subjectUsage{}}
 	x := &Exchange{Caller: &access.Caller{Name: "anna"}}
-	subjects.begin(x)
-	subjects.begin(x)
+	subjects.begin(x, false)
+	subjects.begin(x, false)
 
 	for _, want := range []int{1, 0} {
-		subjects.end(x)
+		subjects.end(x, false)
 		if got := len(subjects.byName); got != want {
 			t.Errorf("%d subjects are tracked, want %d", got, want)
 		}
