@@ -239,7 +239,9 @@ func listenWithConnectionLimit(t *testing.T, e *env, limit int) *env {
 	}
 
 	ended := make(chan error)
-	go func() { ended <- e.server.Listen(t.Context(), socket, server.ListenOptions{MaxConnections: limit, HTTP2: true}) }()
+	go func() {
+		ended <- e.server.Listen(t.Context(), socket, server.ListenOptions{MaxConnections: limit, HTTP2: true})
+	}()
 	t.Cleanup(func() {
 		if err := <-ended; err != nil {
 			t.Error(err)

@@ -95,7 +95,7 @@ func (x *Exchange) reserveAndRead(
 
 	// Adjust the memory reservation to the size actually read, which may exceed the estimate. Cap it at the
 	// pool's size, so that even a larger batch can be served.
-	err = x.responseMemory.grow(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
+	err = x.responseMemory.growForLoadedRecords(ctx, x.keptBytes+min(size, x.responseMemory.pool.size), x.keptBytes == 0)
 	if err != nil {
 		return store.Records{}, 0, err
 	}
