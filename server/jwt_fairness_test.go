@@ -192,7 +192,7 @@ func TestSubjectLeavesConnectionsForOthers(t *testing.T) {
 	}
 }
 
-func TestSubjectWithManyStalledUploadsIsRefusedOverHTTP1(t *testing.T) {
+func TestSubjectWithManyStalledUploadsIsRefused(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t)
 	l.createTopic("t")
@@ -209,24 +209,43 @@ func TestSubjectWithManyStalledUploadsIsRefusedOverHTTP1(t *testing.T) {
 
 	e.doJSON("POST", "/topics/t/records", "1", anna).wantProblem("rate-limited")
 	e.doJSON("POST", "/topics/t/records", "1", shopJWT("ben")).wantStatus(200)
+}
 
-	transport := &http.Transport{Protocols: new(http.Protocols)}
-	transport.Protocols.SetUnencryptedHTTP2(true)
-	defer transport.CloseIdleConnections()
+func TestSubjectIsLimitedInHTTP2ConnectionsButNotInTheirStreams(t *testing.T) {
+	t.Parallel()
+	l := newAuthEnv(t)
+	l.createTopic("t")
+	l.allowJWTs(t, access.Grant{Scopes: []string{"consume"}, Quota: access.Quota{Requests: 1000}})
+	e := listenWithConnectionLimit(t, l.env, 128)
 
-	overHTTP2, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+"/topics/t", http.NoBody)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, e.url+"/topics/t/records", http.NoBody)
 	if err != nil {
 		t.Fatal(err)
 	}
-	overHTTP2.Header.Set("Authorization", strings.TrimPrefix(anna, "Authorization: "))
-	response, err := transport.RoundTrip(overHTTP2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
+	request.Header.Set("Authorization", strings.TrimPrefix(shopJWT("anna"), "Authorization: "))
+	request.Header.Set("Accept", "text/event-stream")
 
-	if response.StatusCode != http.StatusOK {
-		t.Errorf("a new HTTP/2 connection got %s, want 200", response.Status)
+	for connection := 1; connection <= 65; connection++ {
+		transport := &http.Transport{Protocols: new(http.Protocols)}
+		transport.Protocols.SetUnencryptedHTTP2(true)
+		t.Cleanup(transport.CloseIdleConnections)
+
+		want := http.StatusOK
+		if connection > 64 {
+			want = http.StatusTooManyRequests
+		}
+
+		for stream := range 2 {
+			response, err := transport.RoundTrip(request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { response.Body.Close() })
+
+			if response.StatusCode != want {
+				t.Fatalf("stream %d of connection %d got %s, want %d", stream, connection, response.Status, want)
+			}
+		}
 	}
 }
 

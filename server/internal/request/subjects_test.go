@@ -12,11 +12,11 @@ func TestSubjectIsForgottenWithItsLastRequest(t *testing.T) {
 	t.Parallel()
 	subjects := activeSubjects{byName: map[string]*subjectUsage{}}
 	x := &Exchange{Caller: &access.Caller{Name: "anna"}}
-	subjects.begin(x, false)
-	subjects.begin(x, false)
+	subjects.add(x, subjectRequest{})
+	subjects.add(x, subjectRequest{})
 
 	for _, want := range []int{1, 0} {
-		subjects.end(x, false)
+		subjects.end(x, subjectRequest{})
 		if got := len(subjects.byName); got != want {
 			t.Errorf("%d subjects are tracked, want %d", got, want)
 		}
