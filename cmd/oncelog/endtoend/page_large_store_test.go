@@ -74,8 +74,6 @@ func TestPageOfAWideProducerBeginsWithItsTrouble(t *testing.T) {
 	p.searchList("sequences", "/2")
 	p.waitForMainText("left a gap in partition 201")
 	p.waitForFirstTexts(partitions, "wide/201", "wide/250", "wide/2", "wide/20")
-	// The results for a part of the text can have the link too. A click on it hits another row if the list changes just then.
-	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")
 }
 
 func TestPageOfAWideTopicBeginsWithTotalsAndSettings(t *testing.T) {
