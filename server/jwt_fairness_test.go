@@ -180,7 +180,7 @@ func TestSubjectLeavesConnectionsForOthers(t *testing.T) {
 				}
 			}
 
-			// Open streams never keep a subject from writing, and a finished request frees its place.
+			// The subject has a reserve of 32 short requests. The 33rd succeeds only if finished ones no longer count.
 			for range 33 {
 				e.get("/topics/t", anna).wantStatus(200)
 			}

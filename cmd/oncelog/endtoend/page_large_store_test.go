@@ -118,7 +118,7 @@ func TestPageSearchesManyTopicsAndTheirSnapshots(t *testing.T) {
 	p.waitForFirstTexts(snapshotLinks, "tenant-50/0 at offset 0")
 
 	p.searchList("snapshots", "wide/20")
-	// The results for a part of the text can have the link too. A click on it hits another row if the list changes just then.
+	// Wait for the final results. Otherwise the list can change during the click, which then hits another row.
 	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")
 	p.followAndGoBack(`[href="#/snapshots/Wide/201/0"]`, "Snapshot of Wide/201")
 	p.waitForFirstTexts(snapshotLinks, "Wide/20 at offset 0", "Wide/200 at offset 0")

@@ -11,11 +11,11 @@ import (
 // HTTP/1.1, that is its number of requests in flight. Over HTTP/2, many requests share one connection.
 const maxConnectionsPerSubject = 64
 
-// reservedShortRequests is how many short requests a subject may have in flight, however many streams it has. Streams
-// need never end, so an append that had to wait for one would be refused until its sender gave up.
+// reservedShortRequests is how many short requests, such as appends, a subject may have in flight beside its streams.
+// Streams can stay open forever, so without this reserve, an append could be refused until its sender gave up.
 const reservedShortRequests = 32
 
-// limitedConnection is a connection of a listener that limits their number.
+// limitedConnection is a connection whose listener limits the number of open connections.
 type limitedConnection interface {
 	IsScarceFor(caller string) bool
 }
