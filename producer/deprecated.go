@@ -226,7 +226,7 @@ func WithMaxRequests(n int) Option { return optionFunc(func(c *config) { c.maxRe
 
 // WithMetadataAge sets how long a topic's partition count is cached. The default is 5 minutes.
 //
-// Deprecated: The default is always safe, because partitions are never removed.
+// Deprecated: The default is safe, because the producer also fetches the count again if a partition is missing.
 func WithMetadataAge(d time.Duration) Option {
 	return optionFunc(func(c *config) { c.metadataMaxAge = d })
 }
