@@ -73,6 +73,31 @@ func TestShortOutageIsOverIfAllSendersRetry(t *testing.T) {
 	})
 }
 
+func TestOutageDoesNotVouchForASourceThatWasReplaced(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.TrackOutages()
+		w.createTopicWithSource("billing", "stripe")
+		w.createTopicWithSource("commits", "github")
+		w.crashFor(time.Minute)
+		w.wantFindings("hook-outage")
+
+		w.advance(time.Minute)
+		w.must(w.engine.DeleteTopic(w.t.Context(), "commits"))
+		w.advance(time.Minute)
+		w.wantPastFindings("hook-outage")
+		if advice := w.AllFindings(w.t.Context())[0].Advice; !strings.Contains(advice, "have it redeliver") {
+			w.t.Errorf("after the deletion, the advice is %q, want a redelivery for a former source", advice)
+		}
+
+		w.createTopicWithSource("commits", "github")
+		w.wantPastFindings("hook-outage")
+		advice := w.AllFindings(w.t.Context())[0].Advice
+		if !strings.Contains(advice, `created topic "commits"`) || strings.Contains(advice, "retry by themselves") {
+			w.t.Errorf("the advice is %q, want it to name the topic commits, and to promise no retries", advice)
+		}
+	})
+}
+
 // The status page keeps reporting an outage, however many restarts follow it.
 func TestQuickRestartsHideNoOutage(t *testing.T) {
 	withWebhookEnv(t, 1, func(w *webhookEnv) {
@@ -96,7 +121,8 @@ func TestQuickRestartsHideNoOutage(t *testing.T) {
 		w.advance(time.Hour)
 		w.crashFor(time.Second)
 		w.wantPastFindings("hook-outage")
-		if f := w.AllFindings(w.t.Context())[0]; f.Since != long.From || strings.Contains(f.Advice, "nothing to redeliver") {
+		f = w.AllFindings(w.t.Context())[0]
+		if f.Since != long.From || strings.Contains(f.Advice, "retry by themselves") {
 			w.t.Errorf("an hour later, the finding is %+v, want it to still report the long outage", f)
 		}
 	})

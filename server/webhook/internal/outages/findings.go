@@ -77,15 +77,36 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 		return findings
 	}
 
-	from, to := formatMillis(listed[0].From), formatMillis(listed[0].To)
-	return []openapi.Finding{{
-		Code:  status.CodeHookOutage,
-		Level: status.LevelOver,
-		Since: from,
-		Sentence: fmt.Sprintf("Webhooks may have been turned away from %s to %s, because no server was ready.",
-			from, to),
-		Advice: "There is nothing to redeliver: the senders of all sources that existed then retry by themselves.",
-	}}
+	return []openapi.Finding{newFindingWithoutAffectedTopics(sources, listed)}
+}
+
+// newFindingWithoutAffectedTopics reports outages in which none of the current topics has missed a webhook. Only the
+// current sources are known, so it cannot promise that nothing was lost: a source may have been deleted since, or its
+// topic may have been deleted and created again. outages must be ordered newest first, and must not be empty.
+func newFindingWithoutAffectedTopics(sources []Source, outages []outage) openapi.Finding {
+	// If a source would have missed webhooks but is not affected, its topic is newer than the outage.
+	var newer []string
+	for _, src := range sources {
+		if computeRedeliveryPeriod(src, time.Time{}, outages) != (redeliveryPeriod{}) {
+			newer = append(newer, src.Topic)
+		}
+	}
+
+	advice := "The senders of the current sources retry by themselves. " +
+		"If another sender had a source then, have it redeliver that period."
+	if len(newer) > 0 {
+		advice = "You have created " + describeTopics(newer) + " since then. If a sender used an earlier topic " +
+			"or source at that time, have it redeliver that period."
+	}
+
+	period := computeRedeliveryPeriod(Source{}, time.Time{}, outages)
+	return openapi.Finding{
+		Code:     status.CodeHookOutage,
+		Level:    status.LevelOver,
+		Since:    formatMillis(period.from),
+		Sentence: fmt.Sprintf("Webhooks may have been turned away %s, because no server was ready.", period.describe()),
+		Advice:   advice,
+	}
 }
 
 // outagesEndedAfter returns the outages that ended after t. The input must be ordered newest first.
@@ -139,19 +160,22 @@ func computeRedeliveryPeriod(src Source, topicCreated time.Time, outages []outag
 	return period
 }
 
-func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
+// describe returns the words that name the period in an alert.
+func (period redeliveryPeriod) describe() string {
 	when := "from %s to %s"
 	if period.multipleOutages {
 		when = "several times between %s and %s"
 	}
-	when = fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
+	return fmt.Sprintf(when, formatMillis(period.from), formatMillis(period.to))
+}
 
+func (period redeliveryPeriod) toFinding(level string, topics []string) openapi.Finding {
 	f := openapi.Finding{
 		Code:  status.CodeHookOutage,
 		Level: level,
 		Since: formatMillis(period.from),
 		Sentence: fmt.Sprintf("Webhooks for %s may have been turned away %s, because no server was ready.",
-			describeTopics(topics), when),
+			describeTopics(topics), period.describe()),
 		Advice: "Have the senders redeliver that period: not all do by themselves. " +
 			"Events that have arrived are not stored again. " +
 			status.Command("source show", "", topics[0]) + " lists the outages.",
