@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -103,52 +105,108 @@ func (d *decompressor) decompressZstd(ctx context.Context, in *requestBody, comp
 
 	buf, err := decoder.DecodeAll(compressed, slices.Grow(buf[:0], size))
 	if errors.Is(err, zstd.ErrDecoderSizeExceeded) || int64(len(buf)) > in.limit {
-		err = errOverLimit
+		return buf, errOverLimit
 	}
-	return buf, err
+	if err != nil {
+		return buf, explainZstdError(compressed, err)
+	}
+	return buf, nil
+}
+
+// explainZstdError names the cause if Zstandard data is intact, but needs something that the server does not offer.
+// It returns other errors unchanged.
+func explainZstdError(compressed []byte, err error) error {
+	if errors.Is(err, zstd.ErrUnknownDictionary) {
+		return newUnreadableBodyError("the body needs a zstd dictionary; compress it without one", err)
+	}
+
+	// The decoder also returns this error for a corrupt block, so look at what the frames declare.
+	if errors.Is(err, zstd.ErrWindowSizeExceeded) {
+		if window := largestZstdWindow(compressed); window > zstdWindow {
+			return newUnreadableBodyError(fmt.Sprintf(
+				"the body has a zstd window of %.0f MiB, but at most %d MiB are allowed; "+
+					"compress it at level 19 or lower, and without --long",
+				math.Ceil(float64(window)/(1<<20)), zstdWindow>>20), err)
+		}
+	}
+	return err
+}
+
+// largestZstdWindow returns the largest window that a frame declares, in bytes. It stops at an invalid frame.
+func largestZstdWindow(compressed []byte) (largest uint64) {
+	for len(compressed) > 0 {
+		frame, ok := inspectZstdFrame(compressed)
+		if !ok {
+			break
+		}
+		largest = max(largest, frame.window)
+		compressed = compressed[frame.length:]
+	}
+	return largest
 }
 
 // zstdMaxDecodedSize returns an upper bound on the decompressed size of Zstandard data, without decompressing
-// it. It uses the sizes that the frames declare, and at most 128 KiB per block (RFC 8878 section 3.1.1). It
-// returns limit if the bound exceeds limit or a frame is invalid.
+// it. It returns limit if the bound exceeds limit or a frame is invalid.
 func zstdMaxDecodedSize(compressed []byte, limit int64) (total int64) {
 	for len(compressed) > 0 && total < limit {
-		var h zstd.Header
-		if h.Decode(compressed) != nil {
+		frame, ok := inspectZstdFrame(compressed)
+		if !ok {
 			return limit
 		}
-
-		at := int64(h.HeaderSize) + int64(h.SkippableSize)
-		size := int64(0)
-		for last := h.Skippable; !last; size += 128 << 10 {
-			if at+3 > int64(len(compressed)) {
-				return limit
-			}
-			head := uint32(compressed[at]) | uint32(compressed[at+1])<<8 | uint32(compressed[at+2])<<16
-			last = head&1 == 1
-			at += 3
-			if repeated := head>>1&3 == 1; repeated {
-				at++
-			} else {
-				at += int64(head >> 3)
-			}
-		}
-
-		if h.HasCheckSum {
-			at += 4
-		}
-		if at > int64(len(compressed)) {
-			return limit
-		}
-
-		// The declared frame content size can be trusted, because the decoder fails if the frame exceeds it.
-		if h.HasFCS {
-			size = int64(min(uint64(size), h.FrameContentSize))
-		}
-		total += size
-		compressed = compressed[at:]
+		total += frame.maxDecodedSize
+		compressed = compressed[frame.length:]
 	}
 	return min(total, limit)
+}
+
+// zstdFrame holds the sizes, in bytes, that the headers of a frame and of its blocks reveal.
+type zstdFrame struct {
+	length         int64 // of the compressed frame
+	maxDecodedSize int64
+	window         uint64
+}
+
+// inspectZstdFrame measures the first frame of Zstandard data, and reports false if that is invalid or incomplete. It
+// uses the size that the frame declares, and at most 128 KiB per block (RFC 8878 section 3.1.1).
+func inspectZstdFrame(compressed []byte) (frame zstdFrame, ok bool) {
+	var h zstd.Header
+	if h.Decode(compressed) != nil {
+		return frame, false
+	}
+
+	at := int64(h.HeaderSize) + int64(h.SkippableSize)
+	size := int64(0)
+	for last := h.Skippable; !last; size += 128 << 10 {
+		if at+3 > int64(len(compressed)) {
+			return frame, false
+		}
+		head := uint32(compressed[at]) | uint32(compressed[at+1])<<8 | uint32(compressed[at+2])<<16
+		last = head&1 == 1
+		at += 3
+		if repeated := head>>1&3 == 1; repeated {
+			at++
+		} else {
+			at += int64(head >> 3)
+		}
+	}
+
+	if h.HasCheckSum {
+		at += 4
+	}
+	if at > int64(len(compressed)) {
+		return frame, false
+	}
+
+	// The declared frame content size can be trusted, because the decoder fails if the frame exceeds it.
+	if h.HasFCS {
+		size = int64(min(uint64(size), h.FrameContentSize))
+	}
+
+	frame = zstdFrame{length: at, maxDecodedSize: size, window: h.WindowSize}
+	if h.SingleSegment { // such a frame declares no window, and needs one as large as its content
+		frame.window = h.FrameContentSize
+	}
+	return frame, true
 }
 
 // parseContentEncoding returns "gzip", "zstd" or, for a body that is not compressed, "".
