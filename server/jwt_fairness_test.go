@@ -107,6 +107,26 @@ func TestStalledSubjectDelaysNoOther(t *testing.T) {
 	}, withStreams, withDurableStreams)
 }
 
+// A subject gives up its permit while its body arrives. If it did not take the permit back, a body of two bytes would
+// free it from the limit on concurrent requests.
+func TestSubjectTakesItsPermitBackAfterTheBody(t *testing.T) {
+	t.Parallel()
+	const requests, permitsOfSubject = 10, 7
+	for _, body := range []string{"", "{}"} {
+		runWithTokens(t, func(p tokenProbe) {
+			p.auth.allowSubjects(p.t, "produce")
+			unlock := p.s.LockTopic("chat.a") // keeps the admitted requests in their handlers
+			defer unlock()
+			hangUp := p.stall(requests, requestHead("DELETE /topics/chat.a", len(body), shopJWT("anna"))+body)
+			defer hangUp()
+
+			if got, want := p.s.Waiting(), requests-permitsOfSubject; got != want {
+				t.Errorf("with the body %q, %d requests wait for a permit, want %d", body, got, want)
+			}
+		}, withStreams)
+	}
+}
+
 func TestStalledSubjectLeavesMemoryForOthers(t *testing.T) {
 	t.Parallel()
 	runWithTokens(t, func(p tokenProbe) {
