@@ -123,3 +123,27 @@ func TestMisnamedKeyHeaderIsLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestSpellingsOfTheKeyHeader(t *testing.T) {
+	t.Parallel()
+	for name, isMisnamed := range map[string]bool{
+		"idempotencyKey":           true,
+		"Idempotency_Key":          true,
+		"x_idempotency_key":        true,
+		"Idempotence-Key":          true,
+		"X-Idempotent-Id":          true,
+		"Idempotency-Token":        true,
+		"Idempotent-Replayed":      false,
+		"Original-Idempotency-Key": false,
+		"X":                        false,
+	} {
+		e := newEnv(t)
+		e.createTopic("t")
+		e.doJSON("POST", "/topics/t/records", "1", name+": a").wantStatus(200)
+
+		got := bytes.Contains(e.logText(), []byte(`"header":"`+http.CanonicalHeaderKey(name)+`"`))
+		if got != isMisnamed {
+			t.Errorf("a warning names the header %s: %t, want %t", name, got, isMisnamed)
+		}
+	}
+}
