@@ -46,3 +46,19 @@ func TestTimesWithoutSeconds(t *testing.T) {
 	e.do("PUT", "/v1/stream/s", "", contentTypePlain, "Stream-Expires-At: 2099-03-04T05:06Z").wantStatus(201)
 	expectEqual(t, "2099-03-04T05:06:00Z", e.do("HEAD", "/v1/stream/s", "").header.Get("Stream-Expires-At"))
 }
+
+func TestRefusedTimestampNamesTheCause(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	p := e.createTopic("t")
+	for timestamp, cause := range map[string]string{
+		`1767225600123.456`: "whole milliseconds since 1970, without a decimal point",
+		`1767225600123.0`:   "without a decimal point",
+		`1.767225600123e12`: "without an exponent",
+		`"1767225600123"`:   "remove the quotes",
+	} {
+		record := `{"value":1,"timestamp":` + timestamp + `}`
+		e.doJSON("POST", p+"/batches", `{"records":[`+record+`]}`).wantProblemDetail(malformed, cause)
+		e.do("POST", p+"/batches", record, "Content-Type: application/x-ndjson").wantProblemDetail(malformed, cause)
+	}
+}
