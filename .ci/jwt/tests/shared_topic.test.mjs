@@ -8,6 +8,7 @@ import { decodeJwt } from "jose";
 import { codeBlock, guide, shell, start, storedValues, until } from "./harness.mjs";
 import { constantRenewal, newProfile, startBrowser, startSite } from "./site.mjs";
 
+const recipe = "One topic for all users and devices";
 const topic = "inbox.events";
 
 /** Turns a diff into replacements. Each of its paragraphs has a line to remove, and may have one to add. */
@@ -17,8 +18,8 @@ function editsOf(diff) {
 }
 
 /** Starts the guide's worker. Returns the list to which the lines of its output are added. */
-function startWorker(t, { folder, serverAddress }) {
-  writeFileSync(join(folder, "worker.mjs"), codeBlock("Process the records", "js", serverAddress));
+function startWorker(t, { folder, serverAddress }, edits = {}) {
+  writeFileSync(join(folder, "worker.mjs"), codeBlock("Process the records", "js", { ...serverAddress, ...edits }));
   const lines = [];
   createInterface({ input: start(t, folder, "node worker.mjs 2>&1").child.stdout }).on("line", (line) => lines.push(line));
   return lines;
@@ -26,7 +27,7 @@ function startWorker(t, { folder, serverAddress }) {
 
 test("users and devices share a topic", { timeout: 1_200_000 }, async (t) => {
   const site = await startSite(t, {
-    recipe: "One topic for all users and devices",
+    recipe,
     backendEdits: { "await createNotesTopic(user);": "" },
     pageEdits: { ...editsOf(codeBlock("Send from the page", "diff")), ...constantRenewal },
   });
@@ -92,4 +93,21 @@ test("users and devices share a topic", { timeout: 1_200_000 }, async (t) => {
     assert.equal(printed.filter((line) => line === "skipped an invalid record from user:ben").length, invalid.length);
     assert.deepEqual(await storedValues(site.admin, "failed.events"), []);
   });
+});
+
+test("dead letters are retried where users cannot append", { timeout: 600_000 }, async (t) => {
+  const site = await startSite(t, { recipe, backendEdits: { "await createNotesTopic(user);": "" } });
+  const runSection = (heading) => shell(site.folder, `export ONCELOG_URL=${site.url}\n${codeBlock(heading, "sh")}`);
+  await runSection("Create the topics");
+  const anna = site.clientOf("anna");
+  await anna.append(topic, "milk", { key: "user:anna" });
+
+  startWorker(t, site, { "console.log(": "throw new Error(", "concurrency: 16": "maxAttempts: 1" });
+  await until("the dead letter", async () => (await site.asAdmin(`oncelog dead-letters list ${topic} inbox`)).includes("user:anna"));
+  await runSection("Retry dead letters");
+
+  const [, retryTopic] = codeBlock("Retry dead letters", "sh").match(/--to (\S+)/);
+  await assert.rejects(anna.append(retryTopic, "not a retry", { key: "user:anna" }), { code: "forbidden" });
+  const printed = startWorker(t, site, { [topic]: retryTopic });
+  await until("the retried record", () => printed.includes('user:anna "milk"'));
 });
