@@ -19,10 +19,13 @@ func TestBackupToAReadOnlyFolderSuggestsStandardOutput(t *testing.T) {
 
 func TestRestoreAsksForTokensUnlessTheirFileIsElsewhere(t *testing.T) {
 	t.Parallel()
-	backup := writeTempFile(t, newServerProcess(t).oncelog("backup", "-"))
-	tokens := writeTempFile(t, "{}")
+	g := newServerWithAuth(t)
+	backup := writeTempFile(t, g.oncelog("backup", "-"))
+	tokens, oldTokens := writeTempFile(t, "{}"), filepath.Join(g.data, "access.json")
 
-	for accessFile, wantReminder := range map[string]bool{tokens: false, tokens + ".missing": true, t.TempDir(): true, "": true} {
+	for accessFile, wantReminder := range map[string]bool{
+		tokens: false, oldTokens: true, tokens + ".missing": true, t.TempDir(): true, "": true,
+	} {
 		env := []string{"ONCELOG_ACCESS_FILE=" + accessFile}
 		said := wantExitWithEnv(t, env, exitOK, "restored to", "restore", backup, t.TempDir())
 		if strings.Contains(said, "copy its access.json") != wantReminder {
