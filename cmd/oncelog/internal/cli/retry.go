@@ -53,8 +53,12 @@ func (r *RetryFlags) Retry(ctx context.Context, try func() error) error {
 			if last == nil {
 				time.AfterFunc(r.GiveUpAfter, cancel)
 			}
+
 			// A single 504 is not worth a message, because that is how a proxy ends an idle long poll.
-			if !reported && (last != nil || e.Status != http.StatusGatewayTimeout) {
+			isIdlePoll := last == nil && e.Status == http.StatusGatewayTimeout
+			if IsRateLimited(err) {
+				r.Outage.RateLimited(err, r.GiveUpAfter)
+			} else if !reported && !isIdlePoll {
 				r.Outage.RetryStarted(err, r.GiveUpAfter)
 				reported = true
 			}
@@ -79,12 +83,31 @@ func (r *RetryFlags) Retry(ctx context.Context, try func() error) error {
 	return err
 }
 
+// IsRateLimited reports whether a quota of the server, or a proxy's rate limit, has refused a request.
+func IsRateLimited(err error) bool {
+	e, ok := errors.AsType[*producer.Error](err)
+	return ok && (e.Code == producer.CodeRateLimited || e.Status == http.StatusTooManyRequests)
+}
+
 // An OutageReporter tells the user why a command has stalled. It prints one message when the server stops
 // responding and one when it responds again, however many calls are being retried.
 type OutageReporter struct {
 	Out     io.Writer
 	mu      sync.Mutex
 	failing int // number of calls that are currently being retried
+
+	rateLimitNotice sync.Once
+}
+
+// RateLimited records that a rate limit has refused a call, which will be retried for up to limit. That is no outage.
+// It is reported only once, because a command that runs under a quota waits before most of its requests.
+func (o *OutageReporter) RateLimited(err error, limit time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.rateLimitNotice.Do(func() {
+		fmt.Fprintf(o.Out, "oncelog: %s; retrying for up to %s whenever that happens\n",
+			FormatError(err), FormatDuration(limit))
+	})
 }
 
 // RetryStarted records that a call has failed with err, and will be retried for up to limit.

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,11 +37,13 @@ func (o *lockedOutput) String() string {
 	return o.text.String()
 }
 
-// produceDuringOutage produces a line, and returns the command's output. The requests to one route get the response of
-// refuse, until the command says that it is retrying.
-func produceDuringOutage(t *testing.T, route string, refuse func(http.ResponseWriter)) (string, error) {
+// produceBehindProxy runs c against a server with two partitions for each topic, and returns the command's output.
+// intercept gets each request and the output so far, and returns true if it has responded in place of the server.
+func produceBehindProxy(
+	t *testing.T, c Cmd, lines string, intercept func(w http.ResponseWriter, r *http.Request, output string) bool,
+) (string, error) {
 	t.Helper()
-	api, err := server.New(server.Options{AutoCreateTopics: 1})
+	api, err := server.New(server.Options{AutoCreateTopics: 2})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,23 +52,95 @@ func produceDuringOutage(t *testing.T, route string, refuse func(http.ResponseWr
 
 	var output lockedOutput
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, route) && !strings.Contains(output.String(), "retrying") {
-			refuse(w)
-			return
+		if !intercept(w, r, output.String()) {
+			api.ServeHTTP(w, r)
 		}
-		api.ServeHTTP(w, r)
 	}))
 	defer front.Close()
 
-	c := Cmd{Topic: "t", Input: "lines", GiveUpAfter: time.Minute}
-	c.URL = front.URL
+	c.Topic, c.Input, c.GiveUpAfter, c.URL = "t", "lines", time.Minute, front.URL
 	client, err := c.NewClient()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer client.CloseIdleConnections()
 
-	err = c.Run(t.Context(), cli.NewStdio(strings.NewReader("one\n"), &output, &output), client)
+	err = c.Run(t.Context(), cli.NewStdio(strings.NewReader(lines), &output, &output), client)
 	return output.String(), err
+}
+
+// produceDuringOutage produces a line, and returns the command's output. The requests to one route get the response of
+// refuse, until the command says that it is retrying.
+func produceDuringOutage(t *testing.T, route string, refuse func(http.ResponseWriter)) (string, error) {
+	t.Helper()
+	c := Cmd{Partition: new(0)}
+	return produceBehindProxy(t, c, "one\n", func(w http.ResponseWriter, r *http.Request, output string) bool {
+		isRefused := strings.HasSuffix(r.URL.Path, route) && !strings.Contains(output, "retrying")
+		if isRefused {
+			refuse(w)
+		}
+		return isRefused
+	})
+}
+
+func writeProblem(w http.ResponseWriter, status int, code producer.Code, retryable bool) {
+	w.Header().Set("Content-Type", openapi.ProblemContentType)
+	w.WriteHeader(status)
+	fmt.Fprintf(w, `{"code":%q,"detail":%[1]q,"outcome":"not-applied","retryable":%t}`, string(code), retryable)
+}
+
+// The topic's lookup and the first two appends exceed a quota. An outage follows, and then the quota again.
+func TestProduceMentionsAQuotaOnce(t *testing.T) {
+	t.Parallel()
+	for _, keys := range []string{"", "each:digest"} {
+		var lookups, appends atomic.Int32
+		c := Cmd{Partition: new(0), IdempotencyKeyFrom: keys}
+		output, err := produceBehindProxy(t, c, "1\n", func(w http.ResponseWriter, r *http.Request, output string) bool {
+			isAppend := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/topics/")
+			switch {
+			case !isAppend && lookups.Add(1) > 1, isAppend && appends.Load() == 3:
+				return false
+			case isAppend && appends.Load() == 2 && !strings.Contains(output, "Bad Gateway"):
+				w.WriteHeader(http.StatusBadGateway)
+				return true
+			case isAppend:
+				appends.Add(1)
+			}
+			writeProblem(w, http.StatusTooManyRequests, producer.CodeRateLimited, true)
+			return true
+		})
+
+		lines := strings.Split(strings.TrimSpace(output), "\n")
+		want := []string{"rate-limited", "Bad Gateway", "the server answers again", "1 record stored"}
+		if err != nil || !slices.EqualFunc(lines, want, strings.Contains) {
+			t.Errorf("with the keys %q: got %v and the output %q, want one line for each of %q", keys, err, output, want)
+		}
+	}
+}
+
+// A quota would admit the first parallel batches at once, and the next ones would time out while it pays for those.
+func TestProduceSendsInParallelOnlyOnceItKnowsTheSpeed(t *testing.T) {
+	t.Parallel()
+	var lines strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&lines, "{\"id\":%d}\n", 1000+i)
+	}
+
+	var appends atomic.Int32
+	c := Cmd{IdempotencyKeyFrom: "each:/id", KeyFrom: "body:/id", BatchBytes: new(cli.ByteSize(1100))}
+	output, _ := produceBehindProxy(t, c, lines.String(), func(w http.ResponseWriter, r *http.Request, _ string) bool {
+		if r.Method != http.MethodPost {
+			return false
+		}
+		appends.Add(1)
+		time.Sleep(50 * time.Millisecond) // a parallel request arrives meanwhile
+		writeProblem(w, http.StatusForbidden, producer.CodeForbidden, false)
+		return true
+	})
+
+	if n := appends.Load(); n != 1 {
+		t.Errorf("the import began with %d requests, want 1; it said %q", n, output)
+	}
 }
 
 func TestProduceTellsOfAnOutage(t *testing.T) {
@@ -83,9 +159,7 @@ func TestProduceTellsOfAnOutage(t *testing.T) {
 func TestProduceStopsWhenTheJWTInItsEnvironmentExpires(t *testing.T) {
 	t.Setenv("ONCELOG_TOKEN", "an.expired.jwt")
 	output, err := produceDuringOutage(t, "/batches", func(w http.ResponseWriter) {
-		w.Header().Set("Content-Type", openapi.ProblemContentType)
-		w.WriteHeader(http.StatusUnauthorized)
-		fmt.Fprint(w, `{"code":"unauthenticated","outcome":"not-applied","retryable":true}`)
+		writeProblem(w, http.StatusUnauthorized, producer.CodeUnauthenticated, true)
 	})
 
 	isRefused := errors.Is(err, producer.CodeUnauthenticated) && !errors.Is(err, producer.CodeDeliveryTimeout)
