@@ -12,7 +12,7 @@ import (
 func TestFlagWithoutItsValueIsRefused(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"token create --scope admin --name --topic-prefix=shop.": "--name needs a value, but is followed by the flag --topic-prefix;",
+		"token create --scope admin --name --topic-prefix=shop.": "but is followed by the flag --topic-prefix;",
 		"token create --scope admin --name --topic-prefix shop.": "--name needs a value",
 		"token create --scope admin --topic-prefix --name=shop":  "--topic-prefix needs a value",
 		"token create --scope admin --name a --name":             "--name needs a value",

@@ -50,12 +50,14 @@ func TestDowngradeWithinAFormatLosesNothing(t *testing.T) {
 func buildRelease(t *testing.T, commit string) string {
 	t.Helper()
 	dir := t.TempDir()
-	archive := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
+	archive := exec.CommandContext(t.Context(), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
+	archive.Dir = "../../.."
 	if out, err := archive.CombinedOutput(); err != nil {
 		t.Skipf("the checkout lacks the commit %s: %v\n%s", commit, err, out)
 	}
 
-	build := exec.CommandContext(t.Context(), "sh", "-ec", "tar -xf source.tar; go build -trimpath -o oncelog ./cmd/oncelog")
+	const commands = "tar -xf source.tar; go build -trimpath -o oncelog ./cmd/oncelog"
+	build := exec.CommandContext(t.Context(), "sh", "-ec", commands)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("building %s: %v\n%s", commit, err, out)
