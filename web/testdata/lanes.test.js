@@ -19,3 +19,11 @@ test("refused appends include those that have a row of their own", () => {
   history.add(sample(2, { refused: 1, hooksRefused: 2, gaps: 4, fenced: 8, reused: 16 }));
   assert.equal(history.sum("refused"), 31);
 });
+
+test("the server's start is marked for as long as it is in the chart", () => {
+  for (const [startedAt, want] of [["03:04:05", 59], ["03:04:04", 58], ["02:59:10", 0], ["02:59:09", null], ["03:10:00", 59]]) {
+    const history = new History();
+    history.add({ ...sample(7), startedAt: `2026-01-02T${startedAt}Z` });
+    assert.equal(history.binsBeforeStart(), want, `started at ${startedAt}`);
+  }
+});

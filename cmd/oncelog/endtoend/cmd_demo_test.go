@@ -59,6 +59,11 @@ func TestPageOfTheDemo(t *testing.T) {
 	}
 
 	p.waitForText(`[data-total="fenced"]`, "1")
+	p.click(`#demo [href$="producers"]`)
+	p.click(`tr:has([data-column="fenced"]:not([data-zero])) th a`)
+	p.waitForMainText(`epoch 0, to "calibrations/0". The newer epoch 1 had already taken over.`)
+	p.waitForText(`[data-fact="Highest epoch"]`, "1")
+
 	p.click(`#demo [href$="snapshots"]`)
 	p.waitForMainText("sensors/0 at offset")
 	p.visit("#/", "oncelog")

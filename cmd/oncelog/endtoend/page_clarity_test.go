@@ -23,10 +23,8 @@ func TestPageCopiesACommandForThisServer(t *testing.T) {
 	p := openPage(t, g)
 	p.waitForText(".urgent", `Consumer "-shop"Topic "payments"`)
 	p.waitForText(".urgent", "oncelog dead-letters list")
-	eval[chromedp.Void](p, `{ document.execCommand = () => { window.copied = document.querySelector("textarea").value; }; }`)
-	p.clickButton(".urgent", "Copy")
 
-	command := eval[string](p, `copied`)
+	command := p.copyWithButton(".urgent", "Copy")
 	if want := "oncelog dead-letters list --url " + g.url + " -- payments -shop"; command != want {
 		t.Fatalf("the copied command is %q, want %q", command, want)
 	}

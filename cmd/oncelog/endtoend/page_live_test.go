@@ -208,6 +208,8 @@ func TestPageReconnectsAfterRestart(t *testing.T) {
 
 	s.mustSend(0, 0, `1`)
 	p.waitForText(`[data-total="duplicates"]`, "1") // still recognized as a duplicate after the kill
+	p.waitForMainText("The chart does not count what happened before then.")
+	p.waitUntil(`document.querySelector(".before-start span").checkVisibility()`)
 	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 
 	g.kill()

@@ -3,6 +3,7 @@ package endtoend
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -40,6 +41,28 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	p.visit("#/producers/0", "Producer 0 – oncelog")
 	p.waitForMainText(note)
 	p.waitUntil(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
+	for _, width := range []int64{360, 760, 1024, 1280} {
+		p.setViewport(width, 900)
+		alone := eval[[]string](p, `[...Map.groupBy(document.querySelectorAll(".facts dt"), (e) => e.offsetTop).values()]
+			.filter((row) => row.length === 1).map(([e]) => e.textContent)`)
+		if len(alone) > 0 {
+			t.Errorf("at %d px, the facts %q are alone in their rows, want none", width, alone)
+		}
+	}
+
+	// A phone shows no counters, and an empty list shows no columns at all.
+	p.setViewport(360, 740)
+	for _, v := range []struct{ hash, title string }{{"#/topics/orders/0", "orders/0"}, {"#/producers", "Producers"}} {
+		p.visit(v.hash, v.title+" – oncelog")
+		p.waitForMainText("Next sequence")
+		p.wantNoMainText(note)
+	}
+	p.setViewport(1440, 900)
+	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), "nobody"))
+	p.waitForMainText("There are no producers to show.")
+	p.waitForMainText("A producer is a client that numbers its records")
+	p.wantNoMainText(note)
+	p.wantNoMainText("The epoch is")
 }
 
 func TestPageListsEpochsAndSequences(t *testing.T) {
@@ -100,9 +123,27 @@ func TestPageFindsProducersByPartOfAName(t *testing.T) {
 
 	p.setViewport(360, 740)
 	p.wantNoClippedTable()
-	p.visit("#/topics/"+stock+"/0", stock+"/0 – oncelog")
-	p.waitForMainText("Till-1")
-	p.wantNoClippedTable()
+	p.wantWholeWords("main")
+
+	longWord := strings.Repeat("x", 100) // it has to break somewhere
+	g.createTopic(longWord, 1, openapi.TopicConfig{})
+	g.createTopic("shop.subscriptions.inventoryadjustments", 1, openapi.TopicConfig{})
+	_, err := g.client.TakeSnapshots(t.Context(), producer.SnapshotFilter{Topic: stock})
+	must(t, err)
+
+	for _, v := range []struct{ hash, title, ready, names string }{
+		{"#/topics/" + stock + "/0", stock + "/0", "Till-1", "main"},
+		{"#/snapshots", "Snapshots", stock, "main"},
+		{"#/topics", "Topics", longWord, `tbody [href*="shop.sub"]`},
+	} {
+		p.visit(v.hash, v.title+" – oncelog")
+		p.waitForMainText(v.ready)
+		for _, width := range []int64{360, 800} {
+			p.setViewport(width, 740)
+			p.wantNoClippedTable()
+			p.wantWholeWords(v.names)
+		}
+	}
 }
 
 // wantNoClippedTable fails the test if one has to scroll sideways to see all columns of a table.

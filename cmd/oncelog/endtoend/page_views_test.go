@@ -208,6 +208,19 @@ func TestPageRecords(t *testing.T) {
 	p.search("")
 	p.clickButton("main", "Show older records")
 	p.waitUntil(`document.querySelectorAll(".records li").length === 40`)
+
+	const lines = "a,b\r\n1,2\r3,4\n"
+	g.createTopic("tables", 1, openapi.TopicConfig{})
+	_, err := g.client.Append(t.Context(), "tables", 0, openapi.AppendRequest{
+		Records: []openapi.AppendRecord{{ValueText: new(lines)}},
+	})
+	must(t, err)
+
+	p.visit("#/topics/tables", "tables – oncelog")
+	p.click(".records summary")
+	if got := p.copyWithButton(".record-more", "Copy the value"); got != lines {
+		t.Errorf("the copied value is %q, want %q", got, lines)
+	}
 }
 
 // TestPageRecordsOfANewTopic: the page goes on with a topic that is deleted and created again while it is open.
@@ -287,6 +300,13 @@ func TestPageTryIt(t *testing.T) {
 	if got := strings.Count(p.text(".answers"), "order 17 was paid"); got != 1 {
 		t.Errorf("the example of fencing sends the first record %d times, want once", got)
 	}
+
+	const wantHighlighted = `"epoch": 0, "baseSeq": 0, "epoch": 1, "baseSeq": 0, "epoch": 0, "baseSeq": 2,`
+	if got := strings.Join(p.texts(".sent mark"), " "); got != wantHighlighted {
+		t.Errorf("the requests highlight %q, want %q", got, wantHighlighted)
+	}
+	p.setViewport(360, 740)
+	p.wantWholeWords(".answers")
 
 	if list, err := g.client.Topics(t.Context(), producer.Page{Limit: 10}); err != nil || len(list.Items) != 0 {
 		t.Errorf("Topics = %+v, %v; want none left", list, err)

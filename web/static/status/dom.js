@@ -117,14 +117,19 @@ export function copy(text, name = "Copy") {
   const button = h("button", {
     type: "button", class: "small-button",
     onclick() {
-      // The Clipboard API works only with HTTPS or on localhost.
-      const area = h("textarea", { class: "visually-hidden" }, text);
+      // The Clipboard API works only with HTTPS or on localhost. Some browsers run the command only if something is
+      // selected, but a textarea turns "\r\n" into "\n", so the listener supplies the exact text.
+      const oncopy = (event) => {
+        event.clipboardData.setData("text/plain", text);
+        event.preventDefault();
+      };
+      const area = h("textarea", { class: "visually-hidden", oncopy }, text);
       button.after(area);
       area.select();
-      document.execCommand("copy");
+      const isCopied = document.execCommand("copy");
       area.remove();
       button.focus();
-      setText(button, "Copied");
+      setText(button, isCopied ? "Copied" : "Could not copy");
       setTimeout(() => setText(button, name), 1500);
     },
   }, name);

@@ -5,6 +5,7 @@
 /** @typedef {components["schemas"]["Refusal"]} Refusal */
 /** @typedef {components["schemas"]["PartitionProducer"] & {refused?: Refusal}} Position */
 
+import { count, range } from "./format.js";
 import { partitionName } from "./partition-lines.js";
 import { compareNames } from "./view.js";
 
@@ -30,6 +31,19 @@ export function troubledFirst(producer, findings) {
 
   return producer.partitions.map((p) => ({ ...p, refused: refusals.get(partitionName(p)) }))
     .sort((a, b) => rank(a) - rank(b) || compareNames(a.topic, b.topic) || a.partition - b.partition);
+}
+
+/**
+ * Says which batch was refused. For a fenced batch, it also names the epoch that had replaced the batch's own.
+ * @param {Refusal} refusal
+ * @returns {string}
+ */
+export function describeRefusal({ code, topic, partition, epoch, currentEpoch, baseSeq, lastSeq }) {
+  const batch = `${baseSeq === lastSeq ? "Sequence" : "Sequences"} ${range(baseSeq, lastSeq)}, epoch ${count(epoch)}, to "${topic}/${partition}"`;
+  if (code !== "producer-fenced" || currentEpoch === undefined || currentEpoch <= epoch) {
+    return batch;
+  }
+  return `${batch}. The newer epoch ${count(currentEpoch)} had already taken over.`;
 }
 
 /**

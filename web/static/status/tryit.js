@@ -4,7 +4,7 @@
 import { call, get, path, query, send } from "./api.js";
 import { h, replace, setText } from "./dom.js";
 import { counted } from "./format.js";
-import { layOut } from "./values.js";
+import { exchangeCard, requestLines } from "./try-messages.js";
 import { failure, view } from "./view.js";
 
 // A step is a request. Its body is a function, because the producer id is not known before a run.
@@ -67,8 +67,8 @@ export function tryIt() {
       await call("PUT", topic, {});
       const { pid } = withProducers.includes(experiment) ? await call("POST", "/producers") : {};
       for (const { name, to, fields = {}, body } of steps(some.length > 0 ? some : ["(empty)"])) {
-        const sent = [`POST …/${to}`, ...Object.entries(fields).map((field) => field.join(": ")), "", body(pid)].join("\n");
-        answers.append(card(name, sent, await send("POST", `${topic}/${to}`, body(pid), undefined, fields)));
+        const response = await send("POST", `${topic}/${to}`, body(pid), undefined, fields);
+        answers.append(exchangeCard(name, requestLines(to, fields, body(pid)), response));
       }
       const log = await get(`${topic}/records${query({ limit: 1000 })}`);
       await call("DELETE", topic);
@@ -88,14 +88,4 @@ export function tryIt() {
       h("p", null, "A producer gives each of its records a sequence number. These examples send all lines as a batch."),
       h("div", { class: "links" }, buttons.slice(withKeys.length))),
     status, answers);
-}
-
-// Returns a request and its answer, with the important members in bold.
-function card(name, sent, answer) {
-  const duplicate = answer.text.includes('"duplicate":true');
-  const text = (layOut(answer.text) ?? answer.text).split("\n");
-  return h("li", { class: "panel answer" },
-    h("h2", null, name, " ", h("span", { class: `tag ${answer.ok ? "good" : "wait"}` }, duplicate ? "duplicate" : answer.ok ? "stored" : "refused")),
-    h("pre", { class: "small sent" }, sent),
-    h("pre", { class: "small", tabindex: "0" }, text.map((member) => (/"(duplicate|baseOffset|code|expectedSeq|currentEpoch|originalOffset)"/.test(member) ? h("b", null, `${member}\n`) : `${member}\n`))));
 }

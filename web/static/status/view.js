@@ -3,6 +3,7 @@
 import { Problem, root, useToken } from "./api.js";
 import { h, inUse, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count } from "./format.js";
+import { setName, wrappableName } from "./names.js";
 import { savedField, savedState, saveState } from "./view-state.js";
 
 /**
@@ -13,7 +14,7 @@ import { savedField, savedState, saveState } from "./view-state.js";
  */
 export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2 }, ...content) {
   const trouble = h("div");
-  const heading = h("h1", { tabindex: "-1" }, title);
+  const heading = h("h1", { tabindex: "-1" }, wrappableName(title));
   const element = h("div", { class: "view", "data-unsure": load !== undefined },
     above.length > 0 && h("p", { class: "crumbs small" }, above.map((link) => [link, " / "])), heading, trouble, content);
   const poll = load && repeat(seconds, async (signal) => {
@@ -28,7 +29,7 @@ export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds 
     title, element, refresh: poll?.now, close: poll?.close,
     retitle(text) {
       this.title = text;
-      setText(heading, text);
+      setName(heading, text);
       setAttribute(heading, "translate", text !== title && "no"); // a name or an event id
     },
   };
@@ -116,7 +117,7 @@ export function address(...parts) {
 /** Returns a link to a view. */
 export function link(text, ...parts) {
   const isName = parts.slice(1).includes(text);
-  return h("a", { href: address(...parts), translate: isName && "no" }, text);
+  return h("a", { href: address(...parts), translate: isName && "no" }, typeof text === "string" ? wrappableName(text) : text);
 }
 
 /** What a producer is called: its name, or else its id. */
@@ -153,7 +154,8 @@ const pageSize = 100; // rows
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
  * columns are hidden on small screens, fixed ones cannot be sorted. tag(row) gives {text, tone} for
  * a tag after a link, or null. With cards, small screens show each row as a card instead. Rows for
- * which failed(row) is true stand out. A browser does not translate the cells of verbatim columns.
+ * which failed(row) is true stand out. A browser does not translate the cells of verbatim columns. notes
+ * explain columns, and are hidden with an empty table. A note on wide columns needs the class wide.
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
  * more tells that there are further rows. With search the server searches: search() is called
@@ -162,7 +164,7 @@ const pageSize = 100; // rows
  * While the pointer or the focus is in the table, its texts change but its rows do not move. Back restores
  * the search, the order and the number of rows.
  */
-export function table({ name, columns, key, empty, sort, ask, search, cards = false, failed = /** @type {(row: any) => boolean} */ (() => false) }) {
+export function table({ name, columns, key, empty, sort, ask, search, cards = false, notes = /** @type {Node[]} */ ([]), failed = /** @type {(row: any) => boolean} */ (() => false) }) {
   let all = [];
   let last = []; // the visible rows
   let limit = savedState(`${name} rows`, pageSize);
@@ -174,7 +176,8 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   const heads = columns.map((c, i) => h("th", { scope: "col", class: classOf(c, i) },
     c.fixed ? c.name : h("button", { type: "button", class: "sort", onclick: () => sortBy(c) }, c.name)));
   const body = h("tbody");
-  const grid = h("table", { "aria-label": name, class: cards && "cards", hidden: true }, h("thead", null, h("tr", null, heads)), body);
+  const grid = h("table", { "aria-label": name, class: cards && "cards", hidden: true },
+    notes.length > 0 && h("caption", null, notes), h("thead", null, h("tr", null, heads)), body);
   const words = searchBox(name, typed);
   const note = h("p", { class: "muted small" });
   const next = h("button", { type: "button", hidden: true, onclick: showMore }, "Show more");
@@ -197,7 +200,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
           setAttribute(cells[i].lastChild, "class", tag && `tag ${tag.tone}`);
         }
         if (c.text) {
-          setText(c.to ? cells[i].firstChild : cells[i], c.text(now));
+          c.to ? setName(cells[i].firstChild, c.text(now)) : setText(cells[i], c.text(now));
           setAttribute(cells[i], "data-zero", c.by && c.by(now) === 0);
         }
       }),
