@@ -71,6 +71,16 @@ class WriteTest(Case):
         with mock.patch("oncelog._threads.Pool.stand_in", lambda pool: pool.wait()), self.assertCode("unknown-topic"):
             self.log.send("missing", 1)
 
+    def test_number_as_a_timestamp(self):
+        topic = self.topic()
+        for write in self.log.send, self.log.append:
+            with self.assertRaisesRegex(Error, "the timestamp must be a datetime, not float"):
+                write(topic, "refused", timestamp=1767225600.5)
+
+        self.log.append(topic, "none", timestamp=0)
+        self.log.append(topic, "like a datetime", timestamp=mock.Mock(timestamp=lambda: 1767225600))
+        self.assertEqual(self.values(topic), ["none", "like a datetime"])
+
     def test_append_once(self):
         topic = self.topic(partitions=3)
         first = self.faulty("lost answer", "pass").append(topic, {"n": 1}, idempotency_key="a")

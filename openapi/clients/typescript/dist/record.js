@@ -11,6 +11,9 @@ export function encode(topic, value, options) {
     }
     if (partition !== undefined && !Number.isInteger(partition))
         throw invalid("the partition must be an integer");
+    if (timestamp !== undefined && timestamp !== null && typeof timestamp.getTime !== "function") {
+        throw invalid(`the timestamp must be a Date, not ${typeof timestamp}`);
+    }
     if (Number.isNaN(timestamp?.getTime()))
         throw invalid("the timestamp is an invalid Date");
     if (!headers && !timestamp && contentType === undefined && typeof key !== "object") {

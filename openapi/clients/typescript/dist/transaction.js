@@ -43,17 +43,23 @@ export class Writer {
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
         const url = path("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
-        // A single server needs only a few bytes for a random key.
-        let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
-        answer ??= await this.#server.call("POST", url, {
-            member: "baseOffset",
-            deadline,
-            upload: true,
-            fence,
-            body: `{"records":[${record.json}]}`,
-            idempotencyKey: byteString(key),
-        });
-        return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
+        try {
+            // A single server needs only a few bytes for a random key.
+            let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
+            answer ??= await this.#server.call("POST", url, {
+                member: "baseOffset",
+                deadline,
+                upload: true,
+                fence,
+                body: `{"records":[${record.json}]}`,
+                idempotencyKey: byteString(key),
+            });
+            return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
+        }
+        catch (error) {
+            this.#topics.noteFailedWrite(record.topic, chosen, error);
+            throw error;
+        }
     }
     async appendEach(topic, values, options) {
         if (typeof values === "string" || ArrayBuffer.isView(values))
@@ -90,8 +96,9 @@ export class Writer {
         const batches = new Map(); // by their topic and partition as JSON
         for (const [i, record] of records.entries()) {
             const { partitions } = await this.#topics.get(record.topic, { signal });
-            const place = `"topic":${JSON.stringify(record.topic)},"partition":${route(record, partitions, () => record.home ?? home)}`;
-            const batch = batches.get(place) ?? { indexes: [], records: [] };
+            const partition = route(record, partitions, () => record.home ?? home);
+            const place = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
+            const batch = batches.get(place) ?? { topic: record.topic, partition, indexes: [], records: [] };
             batches.set(place, batch);
             batch.indexes.push(i);
             batch.records.push(record.json);
@@ -101,9 +108,14 @@ export class Writer {
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
         const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: byteString(key), signal };
-        const { appends: stored, duplicate } = await this.#server.call("POST", "/transactions", request);
-        const acks = [];
         const sent = [...batches.values()];
+        const response = this.#server.call("POST", "/transactions", request);
+        const { appends: stored, duplicate } = await response.catch((error) => {
+            for (const { topic, partition } of sent)
+                this.#topics.noteFailedWrite(topic, partition, error);
+            throw error;
+        });
+        const acks = [];
         for (const [b, { partition, baseOffset }] of stored.entries()) {
             for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
                 acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate };

@@ -47,8 +47,12 @@ async function waitUntilShown(signal: AbortSignal | undefined): Promise<void> {
   for (const cleanup of cleanups) cleanup();
 }
 
-/** Listens to events of the page until the returned function is called. */
-function listen(events: string[], listener: () => void): () => void {
+/** Listens to events of the page until the returned function is called. An element's event with the same name does not count. */
+function listen(events: string[], onEvent: () => void): () => void {
+  const listener = ({ target }: Event) => {
+    if (target === globalThis.document || target === globalThis.window) onEvent();
+  };
+
   for (const event of events) globalThis.addEventListener(event, listener, { capture: true });
   return () => {
     for (const event of events) globalThis.removeEventListener(event, listener, { capture: true });

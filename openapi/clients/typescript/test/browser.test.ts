@@ -206,3 +206,22 @@ test("a page in the back/forward cache has no long polls, and misses no record",
   command = "return";
   assert.equal(await next(), "meanwhile,meanwhile,meanwhile,meanwhile"); // a page that was not cached would report "loaded"
 });
+
+test("an element's event does not end a long poll, even if it is called freeze", { skip, timeout: 120_000 }, async (t) => {
+  const { origin, run, next } = await startSite(t);
+  const { url } = await ownServer(t, ["--cors-origin", origin]);
+  await new Client(url, quiet).createTopic("t");
+  run(`
+    function holdPoll(url, { signal }) {
+      if (!/waitMs=[1-9]/.test(url)) return fetch(url);
+      for (const name of ["freeze", "pagehide"]) document.body.dispatchEvent(new Event(name, { bubbles: true }));
+      const afterElement = signal.aborted;
+      document.dispatchEvent(new Event("freeze"));
+      report(afterElement + "," + signal.aborted);
+      return new Promise(() => {});
+    }
+    new Client("${url}", { fetch: holdPoll }).read("t", { follow: true, offset: 0 }).next();
+  `);
+
+  assert.equal(await next(), "false,true");
+});

@@ -86,6 +86,32 @@ test("a runtime that refuses the option cache, as older Cloudflare Workers do, d
   assert.equal(spawnSync(process.execPath, moduleFlags(code), { stdio: "inherit" }).status, 0);
 });
 
+test("a runtime that turns the option cache into a query parameter, as React Native does, gets a header instead", () => {
+  const code = `const real = { fetch, Request };
+    globalThis.Request = class extends real.Request {
+      constructor(to, init) { super(init.cache === "no-store" ? to + "?_=1" : to, init); }
+    };
+    globalThis.fetch = (to, init) => {
+      const request = new Request(to, init);
+      console.log(new URL(request.url).search, request.headers.get("Cache-Control"), request.headers.get("Authorization"));
+      return Response.json({ partitions: 1 });
+    };
+    await new Client(url, { token: "secret" }).describeTopic("t");`;
+  assert.equal(execFileSync(process.execPath, moduleFlags(code), { encoding: "utf8" }).trim(), "no-cache, no-store Bearer secret");
+});
+
+test("a timestamp may be a Date of any realm, but not a number", async () => {
+  const [log, name] = [client(), await topic("timestamps")];
+  const refusal = { code: "malformed-request", message: "the timestamp must be a Date, not number" };
+  for (const timestamp of [0, 1e12] as unknown as Date[]) {
+    await assert.rejects(log.send(name, "refused", { timestamp }), refusal);
+    await assert.rejects(log.append(name, "refused", { timestamp }), refusal);
+  }
+
+  for (const code of ["new Date(1e12)", "null"]) await log.append(name, code, { timestamp: runInNewContext(code) });
+  assert.deepEqual(await values(name), ["new Date(1e12)", "null"]);
+});
+
 test("a path is never taken for a host", async (t) => {
   async function target(address: string): Promise<string> {
     const sent = t.mock.fn<typeof fetch>(async () => new Response("", { status: 404 }));

@@ -1,7 +1,10 @@
 /** How long the server may be silent. */
 export declare const silenceMs = 30000;
+type Init = RequestInit & {
+    headers: Record<string, string>;
+};
 /** Returns an answer with its whole body. One that is cut off counts as none. */
-export declare function exchange(send: typeof fetch, url: string, init: RequestInit, { extraMs, signal }: {
+export declare function exchange(send: typeof fetch, url: string, init: Init, { extraMs, signal }: {
     extraMs: number;
     signal: AbortSignal | undefined;
 }): Promise<{
@@ -12,3 +15,4 @@ export declare function exchange(send: typeof fetch, url: string, init: RequestI
 export declare const isFromNextJs: (error: unknown) => boolean;
 /** Returns the error for a request to the server at `base` that has failed with `error`. */
 export declare function unanswered(base: string, error: unknown): unknown;
+export {};

@@ -17,7 +17,7 @@ async function exchange(send, url, init, { extraMs, signal }) {
     let timer = setTimeout(giveUp, exports.silenceMs + extraMs);
     try {
         // With the default for redirects, fetch would turn a POST into a GET.
-        const answer = await send(url, { ...init, ...noCache(init.method), redirect: "manual", signal: late.signal });
+        const answer = await send(url, { ...init, ...noCache(init), redirect: "manual", signal: late.signal });
         const body = answer.body?.getReader?.();
         if (!body)
             return { answer, text: await answer.text() }; // node-fetch and React Native have no web streams
@@ -37,27 +37,34 @@ async function exchange(send, url, init, { extraMs, signal }) {
 }
 /** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
 const usesBrowserFetch = () => !process_js_1.isProcess && "origin" in globalThis && "location" in globalThis;
-let cacheOption;
+let cacheOptionSupport;
 /**
- * The fetch of Next.js keeps answers unless it is told not to, so that a read would return old records. But Cloudflare
- * Workers with an older compatibility date refuse any request that has the option.
+ * Finds out what the runtime does with the option `cache`. Cloudflare Workers with an older compatibility date refuse any request
+ * that has it. React Native turns it into a query parameter, which the server refuses.
+ */
+function probeCacheOption() {
+    if (typeof Request === "undefined")
+        return "accepted";
+    try {
+        return String(new Request("http://localhost/", { cache: "no-store" }).url).includes("?") ? "changes-url" : "accepted";
+    }
+    catch {
+        return "refused";
+    }
+}
+/**
+ * The fetch of Next.js keeps answers unless it is told not to, so that a read would return old records. So may the HTTP
+ * caches of iOS and Android, which get a header instead of the option.
  *
  * A browser caches only GETs. For any other request, the option would just make Chromium repeat the CORS preflight.
  */
-function noCache(method) {
+function noCache({ method, headers }) {
     if (method !== "GET" && usesBrowserFetch())
         return {};
-    if (cacheOption)
-        return cacheOption;
-    cacheOption = { cache: "no-store" };
-    try {
-        if (typeof Request !== "undefined")
-            new Request("http://localhost/", cacheOption);
-    }
-    catch {
-        cacheOption = {};
-    }
-    return cacheOption;
+    cacheOptionSupport ??= probeCacheOption();
+    if (cacheOptionSupport === "changes-url")
+        return { headers: { ...headers, "Cache-Control": "no-cache, no-store" } };
+    return cacheOptionSupport === "accepted" ? { cache: "no-store" } : {};
 }
 /** What runtimes say, in a name, code or message, if no retry can help. The request has not left then. */
 const lasting = [

@@ -185,7 +185,10 @@ class Lane {
         });
     }
     #reject({ records }, error) {
-        const explained = this.#shared.explain(this, error);
+        const { ids, topics, explain } = this.#shared;
+        if (ids.name === undefined)
+            topics.noteFailedWrite(this.topic, this.partition, error); // a named producer has stopped here
+        const explained = explain(this, error);
         for (const sent of records)
             this.#shared.backlog.reject(sent, explained);
     }

@@ -42,8 +42,12 @@ async function waitUntilShown(signal) {
     for (const cleanup of cleanups)
         cleanup();
 }
-/** Listens to events of the page until the returned function is called. */
-function listen(events, listener) {
+/** Listens to events of the page until the returned function is called. An element's event with the same name does not count. */
+function listen(events, onEvent) {
+    const listener = ({ target }) => {
+        if (target === globalThis.document || target === globalThis.window)
+            onEvent();
+    };
     for (const event of events)
         globalThis.addEventListener(event, listener, { capture: true });
     return () => {

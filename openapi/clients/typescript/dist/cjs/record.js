@@ -22,6 +22,9 @@ function encode(topic, value, options) {
     }
     if (partition !== undefined && !Number.isInteger(partition))
         throw (0, errors_js_1.invalid)("the partition must be an integer");
+    if (timestamp !== undefined && timestamp !== null && typeof timestamp.getTime !== "function") {
+        throw (0, errors_js_1.invalid)(`the timestamp must be a Date, not ${typeof timestamp}`);
+    }
     if (Number.isNaN(timestamp?.getTime()))
         throw (0, errors_js_1.invalid)("the timestamp is an invalid Date");
     if (!headers && !timestamp && contentType === undefined && typeof key !== "object") {

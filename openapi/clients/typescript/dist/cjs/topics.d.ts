@@ -6,6 +6,8 @@ export interface Shape {
     closedAt?: string;
     /** The server is a gateway. */
     inKafka: boolean;
+    /** Tells the topic from a later one with the same name. Kafka has none. */
+    createdAt?: string | undefined;
 }
 interface LookupOptions {
     signal?: AbortSignal | undefined;
@@ -26,5 +28,7 @@ export declare class Topics {
     exists(topic: string): boolean;
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
     forget(topic: string): Promise<void>;
+    /** Makes the next call of `get` ask again, if the server lacks a partition that the topic was known to have. */
+    noteFailedWrite(topic: string, partition: number, error: unknown): void;
 }
 export {};
