@@ -181,7 +181,7 @@ func TestAppendsReportServerErrorsFirst(t *testing.T) {
 		}
 		return store.Ack{}, store.Errorf(store.Code(a.Partition.Topic), "refused")
 	}
-	e := newEnvWithStore(t, st, func(o *server.Options) { o.CommitTimeout = time.Millisecond })
+	e := newEnvWithStore(t, withoutTransactions{st}, func(o *server.Options) { o.CommitTimeout = time.Millisecond })
 	send := func(topic string) *response {
 		return e.doJSON("POST", "/appends", appendsBody(appendsItem("topic-closed", 0, 0, 0), appendsItem(topic, 0, 0, 0)))
 	}
@@ -237,7 +237,7 @@ func TestAppendsThatARevocationInterruptsHaveAnUnknownOutcome(t *testing.T) {
 	waiting := make(chan struct{})
 	st := &failingStore{Store: memory.Open(memory.Options{})}
 	st.append = func(ctx context.Context, a store.Append) (store.Ack, error) {
-		if a.Partition.Number == 1 {
+		if a.Partition.Number == 32 { // the only batch of the second write
 			return store.Ack{}, nil
 		}
 		close(waiting)
@@ -248,7 +248,7 @@ func TestAppendsThatARevocationInterruptsHaveAnUnknownOutcome(t *testing.T) {
 	token := l.token(t, "leaver", "produce")
 
 	responses := make(chan *response)
-	go func() { responses <- l.doJSON("POST", "/appends", firstBatches(0, 2), token) }()
+	go func() { responses <- l.doJSON("POST", "/appends", firstBatches(0, 33), token) }()
 	<-waiting
 	l.revoke(t, "leaver")
 	(<-responses).wantProblem("commit-timeout")
@@ -281,7 +281,7 @@ func TestAppendsCountTheirGoroutinesAsMemory(t *testing.T) {
 		<-release
 		return store.Ack{}, nil
 	}
-	e := newEnvWithStore(t, st)
+	e := newEnvWithStore(t, withoutTransactions{st})
 
 	responses := make(chan *response)
 	go func() { responses <- e.doJSON("POST", "/appends", firstBatches(0, 256)) }()

@@ -9,6 +9,9 @@ type tentativeContextKey struct{}
 // retry may still succeed, and would otherwise be counted a second time. It counts only if the producer keeps being
 // rejected in this way.
 //
+// An atomic write of several appends in such a context only saves work, and each append stands for a write of its own.
+// If it is rejected, its caller commits them one by one, so that rejection never counts.
+//
 // An engine whose partitions can be unavailable one by one may give up on such an append early, so that it does not
 // delay the other batches. It then fails with CodeUnsupported, or with CodeCommitTimeout if it may be stored.
 func Tentative(ctx context.Context) context.Context {

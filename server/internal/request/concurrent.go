@@ -9,8 +9,8 @@ import (
 // goroutineBytes estimates the memory of a goroutine that waits for a commit, which is mostly its stack.
 const goroutineBytes = 16 << 10
 
-// Concurrently calls do for each index below n, each in a goroutine of its own, and returns their errors. A panic is
-// logged and becomes that call's error. do must not use the Exchange.
+// Concurrently calls do for all indexes below n at the same time, and returns their errors. A panic is logged and
+// becomes that call's error. do must not use the Exchange.
 //
 // The goroutines count towards the memory for request bodies. If that is exhausted, Concurrently fails without any
 // call.
@@ -24,17 +24,23 @@ func (x *Exchange) Concurrently(ctx context.Context, n int, do func(index int) e
 
 	pipeline, requestID := x.pipeline, x.id[0]
 	errs := make([]error, n)
+	call := func(i int) {
+		defer func() {
+			if reason := recover(); reason != nil {
+				pipeline.logPanic(ctx, requestID, reason)
+				errs[i] = fmt.Errorf("panic: %v", reason)
+			}
+		}()
+		errs[i] = do(i)
+	}
+
 	var calls sync.WaitGroup
 	for i := range n {
-		calls.Go(func() {
-			defer func() {
-				if reason := recover(); reason != nil {
-					pipeline.logPanic(ctx, requestID, reason)
-					errs[i] = fmt.Errorf("panic: %v", reason)
-				}
-			}()
-			errs[i] = do(i)
-		})
+		if i < n-1 {
+			calls.Go(func() { call(i) })
+		} else {
+			call(i) // A new goroutine would first have to grow its stack, and this one already has.
+		}
 	}
 
 	calls.Wait()
