@@ -92,8 +92,8 @@ func TestManyPartitionsShareRequests(t *testing.T) {
 					t.Errorf("400 batches took %d requests, want far fewer", requests)
 				}
 				for _, r := range w.combinedRequests() {
-					if len(r.Body) > 64<<10 || r.Status != http.StatusOK {
-						t.Errorf("got status %d for %d bytes, want 200 for at most 64 KiB", r.Status, len(r.Body))
+					if len(r.Body) > 256<<10 || r.Status != http.StatusOK {
+						t.Errorf("got status %d for %d bytes, want 200 for at most 256 KiB", r.Status, len(r.Body))
 					}
 				}
 				if len(events.tries) != 1200 {
@@ -117,7 +117,7 @@ func TestBatchesThatAreNeverCombined(t *testing.T) {
 
 	for name, send := range map[string]func(w *world){
 		"few partitions": func(w *world) { w.wideProducer(8).sendToEach("x") },
-		"large batches":  func(w *world) { w.wideProducer(32).sendToEach(strings.Repeat("x", 5000)) },
+		"large batches":  func(w *world) { w.wideProducer(32).sendToEach(strings.Repeat("x", 17_000)) },
 		"no sequence":    func(w *world) { w.wideProducer(32, producer.WithDelivery(producer.AtLeastOnce)).sendToEach("x") },
 		"own transport":  func(w *world) { w.wideProducer(32, producer.WithTransport(w.network)).sendToEach("x") },
 		"older server": func(w *world) {

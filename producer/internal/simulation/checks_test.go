@@ -82,7 +82,7 @@ func (w *world) checkProducer() {
 // mayFail reports whether the record's error has a valid cause. After a lost response, a server that has forgotten the
 // producer cannot say whether it has stored a batch.
 func (r *record) mayFail() bool {
-	return r.kind == oversized || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
+	return r.kind == oversized || r.abandoned || errors.Is(r.err, producer.CodeDeliveryTimeout) ||
 		r.producerForgotten && errors.Is(r.err, producer.CodeUndecided)
 }
 

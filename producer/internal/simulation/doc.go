@@ -29,6 +29,8 @@
 //   - checks_test.go compares the stored records with what the producer, the handlers and the push's target
 //     have seen.
 //
+// near_server_test.go runs only a producer and the server, with stalls and deadlines of a few hundred milliseconds.
+//
 // # Running the simulation
 //
 //	go test ./producer/internal/simulation                            # the first few seeds

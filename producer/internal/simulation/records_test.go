@@ -32,6 +32,7 @@ type record struct {
 	ack               producer.Ack
 	err               error
 	producerForgotten bool // The server had lost track of the producer by then.
+	abandoned         bool // Close has run out of time before the record was acknowledged.
 
 	removed bool // by a trim or an erasure
 	erased  bool

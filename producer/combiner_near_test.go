@@ -1,0 +1,208 @@
+package producer_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/combinetest"
+)
+
+// combiningProducer returns a producer with the default linger and batch size, whose responses are delayed by
+// roundTrip from the start. It has found out that POST /appends is reachable.
+func (w *world) combiningProducer(partitions int, roundTrip time.Duration, opts ...producer.Option) wideProducer {
+	w.t.Helper()
+	w.updateTopic(openapi.PutTopicRequest{Partitions: &partitions})
+	w.delayResponses(roundTrip)
+
+	transport := producer.WithTransport(combinetest.Transport{RoundTripper: w.network})
+	p := wideProducer{must[*producer.Producer](w.t)(producer.New("http://oncelog.test", append(opts, transport)...)), w, partitions}
+	w.t.Cleanup(func() { closeProducer(w.t, p.Producer) })
+
+	for offset := range int64(2) {
+		p.wantStoredAt(offset, p.sendToEach("first"))
+		time.Sleep(2*roundTrip + 5*time.Millisecond)
+	}
+	return p
+}
+
+func (w *world) delayResponses(d time.Duration) {
+	w.setFaults(func(request) fault { return fault{responseDelay: d} })
+}
+
+// sendBehindABatchInFlight makes all partitions busy, sends a further record to partition 0, and calls then. It returns
+// how long that record waited for its request, which is the first to begin after the call.
+func (p wideProducer) sendBehindABatchInFlight(then func()) (waited time.Duration, op string) {
+	p.sendToEach("in flight")
+	time.Sleep(20 * time.Millisecond)
+
+	sent := time.Now()
+	future := p.Send(p.w.t.Context(), recTo(0, "behind"))
+	then()
+	must[producer.Ack](p.w.t)(future.Wait(p.w.t.Context()))
+
+	p.w.mu.Lock()
+	defer p.w.mu.Unlock()
+	r := p.w.requests[slices.IndexFunc(p.w.requests, func(r request) bool { return !r.At.Before(sent) })]
+	return r.At.Sub(sent), r.Op
+}
+
+func TestBatchWaitsForItsPredecessorOnlyIfTheServerIsNear(t *testing.T) {
+	const ms, near, far = time.Millisecond, 0, 40 * time.Millisecond
+	for name, c := range map[string]struct {
+		partitions       int
+		before, now      time.Duration // the delay of responses
+		pause            time.Duration // between the two
+		options          []producer.Option
+		minWait, maxWait time.Duration
+	}{
+		"busy near server":   {partitions: 16, before: near, now: 50 * ms, minWait: 30 * ms, maxWait: 35 * ms},
+		"near server stalls": {partitions: 16, before: near, now: time.Second, minWait: 100 * ms, maxWait: 100 * ms},
+		"distant server":     {partitions: 16, before: far, now: far, minWait: 5 * ms, maxWait: 5 * ms},
+		"no longer near":     {partitions: 16, before: near, pause: time.Minute, now: far, minWait: 5 * ms, maxWait: 5 * ms},
+		"few partitions":     {partitions: 8, before: near, now: 50 * ms, minWait: 5 * ms, maxWait: 5 * ms},
+		"own linger": {
+			partitions: 16, before: near, now: 50 * ms, minWait: 2 * ms, maxWait: 2 * ms,
+			options: []producer.Option{producer.WithLinger(2 * ms)},
+		},
+		"short delivery timeout": {
+			partitions: 16, before: near, now: 90 * ms, minWait: 25 * ms, maxWait: 25 * ms,
+			options: []producer.Option{producer.WithDeliveryTimeout(250 * ms)},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				p := w.combiningProducer(c.partitions, c.before, c.options...)
+				time.Sleep(c.pause)
+				w.delayResponses(c.now)
+
+				if waited, op := p.sendBehindABatchInFlight(func() {}); waited < c.minWait || waited > c.maxWait {
+					t.Errorf("the batch waited %v for its request (%s), want %v to %v", waited, op, c.minWait, c.maxWait)
+				}
+			})
+		})
+	}
+}
+
+func TestFlushAndCloseEndTheWaitForAPredecessor(t *testing.T) {
+	for _, name := range []string{"Flush", "Close"} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				p := w.combiningProducer(16, 0)
+				w.delayResponses(time.Second)
+
+				end := p.Flush
+				if name == "Close" {
+					end = p.Close
+				}
+				if waited, _ := p.sendBehindABatchInFlight(func() { noError(t, end(t.Context())) }); waited != 0 {
+					t.Errorf("the batch waited %v for its request, want it to leave at once", waited)
+				}
+			})
+		})
+	}
+}
+
+// With a bucket, only new batches wait for the upload.
+func TestQuickDuplicateDoesNotMakeAServerNear(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const upload = 40 * time.Millisecond
+		p := w.combiningProducer(16, upload)
+		w.setFaults(func(r request) fault { return fault{loseResponse: r.Try == 1} })
+		wantOffset(t, p.Send(t.Context(), rec("retried")), 2, true)
+
+		w.delayResponses(upload)
+		if waited, _ := p.sendBehindABatchInFlight(func() {}); waited != 5*time.Millisecond {
+			t.Errorf("the batch waited %v for its request, want the linger time of 5ms", waited)
+		}
+	})
+}
+
+func TestLargerBatchesAreCombinedOnlyForANearServer(t *testing.T) {
+	for name, c := range map[string]struct {
+		roundTrip        time.Duration
+		option           producer.Option
+		minBody, maxBody int // of the largest combined request
+	}{
+		"near server":    {0, producer.WithBatchBytes(256 << 10), 64<<10 + 1, 256 << 10},
+		"small batches":  {0, producer.WithBatchBytes(32 << 10), 1, 64 << 10},
+		"compression":    {0, producer.WithCompression(), 0, 0},
+		"distant server": {40 * time.Millisecond, producer.WithBatchBytes(256 << 10), 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				p := w.combiningProducer(64, c.roundTrip, c.option)
+				before := len(w.combinedRequests())
+				p.wantStoredAt(2, p.sendToEach(strings.Repeat("x", 15_000)))
+
+				largest := 0
+				for _, r := range w.combinedRequests()[before:] {
+					largest = max(largest, len(r.Body))
+				}
+				if largest < c.minBody || largest > c.maxBody {
+					t.Errorf("the largest combined request had %d bytes, want %d to %d", largest, c.minBody, c.maxBody)
+				}
+			})
+		})
+	}
+}
+
+func TestCombiningGoesOnInSmallRequestsIfLargeOnesAreRefused(t *testing.T) {
+	for name, refusal := range map[string]fault{
+		"proxy's 413":      {status: http.StatusRequestEntityTooLarge},
+		"firewall's 403":   {status: http.StatusForbidden},
+		"connection reset": {loseRequest: true},
+		"quota":            {code: producer.CodeRateLimited},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				p := w.combiningProducer(128, 0)
+				w.setFaults(func(r request) fault {
+					if len(r.Body) > 64<<10 {
+						return refusal
+					}
+					return fault{}
+				})
+
+				offset, value := int64(2), strings.Repeat("x", 2000)
+				sendRounds := func(n int) (accepted, refused int) {
+					before := len(w.combinedRequests())
+					for range n {
+						p.wantStoredAt(offset, p.sendToEach(value))
+						offset++
+						time.Sleep(10 * time.Second)
+					}
+
+					requests := w.combinedRequests()[before:]
+					refusals := slices.DeleteFunc(slices.Clone(requests), func(r request) bool { return r.Status == http.StatusOK })
+					return len(requests) - len(refusals), len(refusals)
+				}
+
+				if _, refused := sendRounds(1); refused == 0 {
+					t.Fatal("no combined request was refused, want one that is too large")
+				}
+				if accepted, refused := sendRounds(5); accepted == 0 || refused > 0 {
+					t.Errorf("%d further combined requests were accepted and %d refused, want only accepted ones", accepted, refused)
+				}
+			})
+		})
+	}
+}
+
+func TestSlowCallbackDoesNotHoldUpOtherPartitionsOfItsRequest(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.wideProducer(3, w.forced())
+		p.occupyCombiner()
+
+		release := make(chan struct{})
+		defer close(release)
+		p.SendFunc(t.Context(), recTo(0, "x"), func(producer.Ack, error) { <-release })
+		synctest.Wait()
+		wantOffset(t, p.Send(t.Context(), recTo(1, "x")), 1, false)
+	})
+}
