@@ -30,7 +30,8 @@ func compareGatewaysOnWideTopics(ctx context.Context, wanted *regexp.Regexp) err
 	}
 	urls[singleName] = single.address
 
-	if err := warmUpBroker(ctx, urls[oncelogName]); err != nil {
+	writesAndReads := liveScenario{"go", "gateway", "reader", steadyLoad, widePartitions}
+	if err := warmUpBroker(ctx, writesAndReads, oncelogName, urls[oncelogName]); err != nil {
 		return err
 	}
 
@@ -57,15 +58,6 @@ func compareGatewaysOnWideTopics(ctx context.Context, wanted *regexp.Regexp) err
 	}
 
 	return measureBacklogReads(ctx, wanted, urls, proxy, all)
-}
-
-// warmUpBroker writes and reads through a gateway, so that Java has compiled the broker's code for both.
-func warmUpBroker(ctx context.Context, url string) error {
-	scenario := liveScenario{"go", "gateway", "reader", steadyLoad, widePartitions}
-	turn := liveTurn{liveScenario: scenario, target: oncelogName, address: url, warmUp: *kafkaWarmUp}
-
-	_, err := turn.measure(ctx)
-	return err
 }
 
 // startGatewayOfEachRelease returns the gateways' URLs by target.

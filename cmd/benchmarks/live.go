@@ -19,6 +19,10 @@ var (
 	liveDuration = flag.Duration("live-duration", 3*time.Second, "how long such a measurement takes, after its warm-up")
 )
 
+// gatewayWarmUpTurns is how often a gateway's scenario runs for -kafka-warm-up before it is measured. A worker makes few
+// transactions a second, so Java needs longer to compile their code than that of appends.
+const gatewayWarmUpTurns = 3
+
 // A liveLoad is the traffic of a scenario, and the programs that share its consumer.
 // With a bucket, the results of the loads light and slow vary widely, so measure those with -live-rounds 5.
 type liveLoad struct {
@@ -95,7 +99,27 @@ func (s liveScenario) targets() []string {
 	return append(targets, kafkaName)
 }
 
+func (s liveScenario) wantedTargets(wanted *regexp.Regexp) []string {
+	return slices.DeleteFunc(s.targets(), func(t string) bool { return !wanted.MatchString(s.String() + "/" + t) })
+}
+
 func compareLiveScenarios(ctx context.Context, wanted *regexp.Regexp, setups addressesBySetup) error {
+	// The gateways of both versions have the same broker. Each kind of consumer makes it run other code.
+	warmKinds := map[string]bool{}
+	for _, s := range liveScenarios() {
+		targets := s.wantedTargets(wanted)
+		if s.setup != "gateway" || len(targets) == 0 || warmKinds[s.kind] {
+			continue
+		}
+
+		for range gatewayWarmUpTurns {
+			if err := warmUpBroker(ctx, s, targets[0], setups[s.setup][targets[0]]); err != nil {
+				return fmt.Errorf("warm the broker up for %s: %w", s, err)
+			}
+		}
+		warmKinds[s.kind] = true
+	}
+
 	return measureLiveScenarios(ctx, liveScenarios(), wanted, setups)
 }
 
@@ -110,7 +134,7 @@ func measureLiveScenarios(
 
 	warmBrokers := map[string]bool{}
 	for _, s := range scenarios {
-		targets := slices.DeleteFunc(s.targets(), func(t string) bool { return !wanted.MatchString(s.String() + "/" + t) })
+		targets := s.wantedTargets(wanted)
 		rows = append(rows, s.String())
 
 		for range *liveRounds {
@@ -133,6 +157,15 @@ func measureLiveScenarios(
 		}
 	}
 	return nil
+}
+
+// warmUpBroker runs a scenario through a gateway, so that Java has compiled the broker's code for it. A cold broker
+// takes a whole core, and makes the latency many times as long.
+func warmUpBroker(ctx context.Context, s liveScenario, target, url string) error {
+	turn := liveTurn{liveScenario: s, target: target, address: url, warmUp: *kafkaWarmUp}
+
+	_, err := turn.measure(ctx)
+	return err
 }
 
 func printLiveTables(all results, scenarios []string) {
