@@ -19,15 +19,17 @@ const (
 )
 
 // A fetchCache keeps the latest Fetch responses of each partition. A response usually holds many pages, and a reader
-// would otherwise download most of it again for each. The responses are never modified.
+// would otherwise download most of it again for each. The responses are never modified. The cache also keeps some of
+// their batches in oncelog's format; see fetch_cache_conversions.go.
 type fetchCache struct {
 	maxBytes int64
 
 	mu          sync.Mutex
-	bytes       int64
+	bytes       int64                            // of the responses; the conversions count their own
 	byUse       list.List                        // of *cachedFetch, least recently used first
 	byPartition map[partitionKey][]*list.Element // least recently used first
 	newest      map[[16]byte]*fetchResult        // by topic id, the last added response that covers any offsets
+	conversions convertedBatches
 	clearedAt   time.Time
 }
 
@@ -103,16 +105,22 @@ func (c *fetchCache) add(p partitionKey, r *fetchResult) {
 	if len(c.byPartition[p]) > maxCachedFetchesPerPartition {
 		c.remove(c.byPartition[p][0])
 	}
-	for c.bytes > c.maxBytes {
+	c.shrinkToLimit()
+}
+
+// shrinkToLimit deletes the least recently used responses while the cache is too large. The caller must hold c.mu.
+func (c *fetchCache) shrinkToLimit() {
+	for c.bytes+c.conversions.bytes > c.maxBytes {
 		c.remove(c.byUse.Front())
 	}
 }
 
-// remove deletes one response. The caller must hold c.mu.
+// remove deletes one response and its conversions. The caller must hold c.mu.
 func (c *fetchCache) remove(e *list.Element) {
 	f := fetchIn(e)
 	c.byUse.Remove(e)
 	c.bytes -= f.memory()
+	c.conversions.removeAllOf(f.fetchResult)
 	if c.newest[f.partition.topicID] == f.fetchResult {
 		delete(c.newest, f.partition.topicID)
 	}
@@ -130,6 +138,7 @@ func (c *fetchCache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.byUse.Init()
+	c.conversions = convertedBatches{}
 	c.byPartition, c.newest, c.bytes, c.clearedAt = nil, nil, 0, time.Now()
 }
 
