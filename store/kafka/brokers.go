@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
@@ -73,6 +74,29 @@ func (s *Store) pingBrokers(ctx context.Context) {
 // have left.
 func refreshBrokerList(ctx context.Context, c kmsg.Requestor) {
 	_, _ = newBrokerListRequest().RequestWith(context.WithoutCancel(ctx), c)
+}
+
+// discoverBrokers makes a new client learn the brokers' addresses from whichever of two seeds responds first. By itself,
+// kgo asks one seed, and waits ten seconds if that has stalled. Pools grow just when a broker stalls, so requests to
+// the healthy brokers would often wait that long.
+func discoverBrokers(ctx context.Context, c *kgo.Client) {
+	const seedsToAsk = 2 // kgo sends each request to the next seed
+	if len(c.SeedBrokers()) < seedsToAsk {
+		return
+	}
+
+	ended := make(chan struct{}, seedsToAsk)
+	for range seedsToAsk {
+		go func() {
+			refreshBrokerList(ctx, c)
+			ended <- struct{}{}
+		}()
+	}
+
+	select {
+	case <-ended:
+	case <-time.After(responseTimeout):
+	}
 }
 
 // liveBrokers asks all known brokers in parallel for their list of live brokers. It returns the list that a

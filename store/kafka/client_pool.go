@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,10 +15,11 @@ import (
 // A broker handles one request per connection at a time, and a kgo client has only one connection to each broker for
 // each class of request. Concurrent requests therefore need several clients. These constants limit their number.
 const (
-	maxProduceClients     = 64 // many, because each Produce request also waits for the replicas
-	maxFetchClients       = 32
-	maxLeaderQueryClients = 32
-	maxCoordinatorClients = 8
+	maxProduceClients       = 64 // many, because each Produce request also waits for the replicas
+	maxSharedProduceClients = 32
+	maxFetchClients         = 32
+	maxLeaderQueryClients   = 32
+	maxCoordinatorClients   = 8
 )
 
 // kafkaClients holds all of a Store's connections to the brokers.
@@ -26,6 +28,7 @@ const (
 // that client to that broker. A quota for producers would otherwise also stall reads and lookups of topics.
 type kafkaClients struct {
 	produce, fetch clientPool
+	sharedProduce  clientPool // so that a shared request cannot break the connection of an append without retries
 	leaderQueries  clientPool // for the other requests to partition leaders
 	coordinators   clientPool // for group and transaction coordinators
 	lookups        clientPool // for other short requests
@@ -66,6 +69,7 @@ func (c *kafkaClients) open(options []kgo.Opt) (err error) {
 func (c *kafkaClients) poolSizes() map[*clientPool]int {
 	return map[*clientPool]int{
 		&c.produce:       maxProduceClients,
+		&c.sharedProduce: maxSharedProduceClients,
 		&c.fetch:         maxFetchClients,
 		&c.leaderQueries: maxLeaderQueryClients,
 		&c.coordinators:  maxCoordinatorClients,
@@ -82,6 +86,24 @@ func (c *kafkaClients) poolForLeaderRequest(req kmsg.Request) *clientPool {
 		return &c.fetch
 	}
 	return &c.leaderQueries
+}
+
+// A pooledBroker sends requests to one broker, each through the least busy client of a pool.
+type pooledBroker struct {
+	pool *clientPool
+	id   int32
+}
+
+// Request implements [kmsg.Requestor].
+func (b pooledBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	client, err := b.pool.acquire()
+	if err != nil {
+		return nil, err
+	}
+	defer client.release()
+
+	client.discovery.Do(func() { discoverBrokers(ctx, client.Client) })
+	return client.Broker(int(b.id)).Request(ctx, req)
 }
 
 // all returns the clients that exist now.
@@ -119,7 +141,8 @@ type clientPool struct {
 
 type pooledClient struct {
 	*kgo.Client
-	inFlight atomic.Int64
+	inFlight  atomic.Int64
+	discovery sync.Once // see discoverBrokers
 }
 
 // acquire returns the client with the fewest requests in flight. The caller must release it after its request.

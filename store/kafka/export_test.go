@@ -7,10 +7,13 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/fair"
@@ -188,3 +191,80 @@ func (s *Store) AwaitConfigReplaced(ctx context.Context, topic, config, outdated
 	_, err := s.awaitTopicPropagation(ctx, topic, 1, map[string]string{config: outdated})
 	return err
 }
+
+// HoldSharedRequests keeps the Produce requests that batches can share open until release is called. No append may be
+// running when it is called.
+func (s *Store) HoldSharedRequests() (release func()) {
+	released := make(chan struct{})
+	s.sharedProduces.yield = func() { <-released }
+	return sync.OnceFunc(func() { close(released) })
+}
+
+// HeldBatches returns the number of batches in the open Produce requests.
+func (s *Store) HeldBatches() (batches int) {
+	s.sharedProduces.mu.Lock()
+	defer s.sharedProduces.mu.Unlock()
+	for _, r := range s.sharedProduces.byReplicas {
+		batches += len(r.batches)
+	}
+	return batches
+}
+
+// DelaySharedRequests gives batches more time to join a Produce request. No append may be running when it is called.
+func (s *Store) DelaySharedRequests(d time.Duration) {
+	s.sharedProduces.yield = func() { time.Sleep(d) }
+}
+
+// CreateAssignedTopic creates a topic with these replicas for each partition, of which one is enough for an append.
+func (s *Store) CreateAssignedTopic(ctx context.Context, name string, replicas [][]int32) error {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: minInSyncReplicas, Value: new("1")}}
+	for n, brokers := range replicas {
+		assignment := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(n), Replicas: brokers}
+		topic.ReplicaAssignment = append(topic.ReplicaAssignment, assignment)
+	}
+
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics = append(req.Topics, topic)
+	resp, err := req.RequestWith(ctx, s.clients.admin)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
+		return err
+	}
+
+	_, err = s.awaitTopicPropagation(ctx, name, len(replicas), nil)
+	return err
+}
+
+// ProduceDamagedBatch sends a batch with this many bytes of records, and a wrong checksum. It returns the refusal.
+func (s *Store) ProduceDamagedBatch(ctx context.Context, p store.Partition, size int) error {
+	topic, err := s.lookupTopic(ctx, p.Topic, 0)
+	if err != nil {
+		return err
+	}
+
+	batch := encodedRecords{bytes: make([]byte, size), count: 1}.withHeader(noProducer, 0, time.Now())
+	batch[crcPos]++
+	return topic.leaders[p.Number].produceAlone(ctx, batch).err
+}
+
+// DoAllBrokersReportLeader reports whether each live broker names this leader for the partition.
+func (s *Store) DoAllBrokersReportLeader(ctx context.Context, p store.Partition, leader int32) bool {
+	isLedByOther := func(m kmsg.MetadataResponseTopicPartition) bool {
+		return int(m.Partition) == p.Number && m.Leader != leader
+	}
+
+	for id := range s.lastPing.Load().live {
+		req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &p.Topic}}}
+		resp, err := req.RequestWith(ctx, s.clients.admin.Broker(int(id)))
+		if err != nil || slices.ContainsFunc(resp.Topics[0].Partitions, isLedByOther) {
+			return false
+		}
+	}
+	return true
+}
+
+// ReplaceProduceClients makes the next Produce request use a new client.
+func (s *Store) ReplaceProduceClients() { s.clients.produce.replaceAfter(0) }
