@@ -19,8 +19,8 @@ var (
 	liveDuration = flag.Duration("live-duration", 3*time.Second, "how long such a measurement takes, after its warm-up")
 )
 
-// gatewayWarmUpTurns is how often a gateway's scenario runs for -kafka-warm-up before it is measured. A worker makes few
-// transactions a second, so Java needs longer to compile their code than that of appends.
+// gatewayWarmUpTurns is how often a gateway's scenario runs for -kafka-warm-up before it is measured. A worker makes
+// few transactions a second, so Java needs longer to compile their code than that of appends.
 const gatewayWarmUpTurns = 3
 
 // A liveLoad is the traffic of a scenario, and the programs that share its consumer.

@@ -76,9 +76,9 @@ func refreshBrokerList(ctx context.Context, c kmsg.Requestor) {
 	_, _ = newBrokerListRequest().RequestWith(context.WithoutCancel(ctx), c)
 }
 
-// discoverBrokers makes a new client learn the brokers' addresses from whichever of two seeds responds first. By itself,
-// kgo asks one seed, and waits ten seconds if that has stalled. Pools grow just when a broker stalls, so requests to
-// the healthy brokers would often wait that long.
+// discoverBrokers makes a new client learn the brokers' addresses from whichever of two seeds responds first. By
+// itself, kgo asks one seed, and waits ten seconds if that has stalled. Pools grow just when a broker stalls, so
+// requests to the healthy brokers would often wait that long.
 func discoverBrokers(ctx context.Context, c *kgo.Client) {
 	const seedsToAsk = 2 // kgo sends each request to the next seed
 	if len(c.SeedBrokers()) < seedsToAsk {

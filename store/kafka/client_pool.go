@@ -28,7 +28,7 @@ const (
 // that client to that broker. A quota for producers would otherwise also stall reads and lookups of topics.
 type kafkaClients struct {
 	produce, fetch clientPool
-	sharedProduce  clientPool // so that a shared request cannot break the connection of an append without retries
+	sharedProduce  clientPool // separate, so that a failed shared request cannot break another append's connection
 	leaderQueries  clientPool // for the other requests to partition leaders
 	coordinators   clientPool // for group and transaction coordinators
 	lookups        clientPool // for other short requests

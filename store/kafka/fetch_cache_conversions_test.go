@@ -110,7 +110,8 @@ func TestConversionsTakeAQuarterOfTheCacheAtMost(t *testing.T) {
 	}
 
 	for offset, size := range []int{100_000, 100_000, 100_000, 300_000} {
-		converted := store.StoredBatch{BatchHeader: store.BatchHeader{LastOffset: int64(offset)}, Bytes: make([]byte, size)}
+		converted := store.StoredBatch{Bytes: make([]byte, size)}
+		converted.LastOffset = int64(offset)
 		c.addConversion(partitionKey{number: partitions - 1}, newest, converted)
 		if total := c.bytes + c.conversions.bytes; total > c.maxBytes {
 			t.Errorf("after conversion %d, the cache has %d bytes, want at most %d", offset, total, c.maxBytes)

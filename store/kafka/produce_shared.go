@@ -15,16 +15,16 @@ import (
 // outcome of the others in the remaining ways:
 //
 //   - A request can fail as a whole, so a batch shares one only if Kafka would recognise its retry.
-//   - A broker responds only when all batches of a request are replicated. Batches therefore share one only if they need
-//     the same replicas. In case a follower lags in only one partition, the request also has a short timeout.
+//   - A broker responds only when all batches of a request are replicated. Batches therefore share one only if they
+//     need the same replicas. In case a follower lags in only one partition, the request also has a short timeout.
 //   - The request belongs to no caller. Each waits by itself, until its own deadline.
 
 const (
 	maxSharedBatchBytes   = 16 << 10 // a larger batch has too little to gain
 	maxSharedRequestBytes = 256 << 10
 
-	// sharedReplicaWaitMillis is how long a lagging partition can delay the other batches of its request. It is well below
-	// tentativeAppendTimeout, after which their outcomes would be reported as unknown.
+	// sharedReplicaWaitMillis is how long a lagging partition can delay the other batches of its request. It is well
+	// below tentativeAppendTimeout, after which their outcomes would be reported as unknown.
 	sharedReplicaWaitMillis = 250
 )
 
@@ -62,8 +62,8 @@ func (l partitionLeader) produceShared(ctx context.Context, batch []byte) produc
 		return produceResult{err: err}
 	}
 
-	// For a duplicate, the caller's ordinary retry gives the right result. That retry also checks that Kafka still knows
-	// the producer, without which it would store the batch again.
+	// For a duplicate, the caller's ordinary retry gives the right result. That retry also checks that Kafka still
+	// knows the producer, without which it would store the batch again.
 	result := r.results[l.partition.Number]
 	isNew := result.logAppendTime < 0
 	if result.awaitsReplicas && isNew && !l.expiry.current().isImminent(began) {

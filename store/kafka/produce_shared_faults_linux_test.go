@@ -101,12 +101,14 @@ func (g *sharingGateway) moveLeader(partition int32, replicas ...int32) {
 	g.t.Helper()
 	var assignment kadm.AlterPartitionAssignmentsReq
 	assignment.Assign(g.topic, partition, replicas)
-	if results, err := g.Admin().AlterPartitionAssignments(g.t.Context(), assignment); err != nil || results.Error() != nil {
+	results, err := g.Admin().AlterPartitionAssignments(g.t.Context(), assignment)
+	if err != nil || results.Error() != nil {
 		g.t.Fatalf("reordering the replicas got %+v, %v; want success", results, err)
 	}
 
+	moving := kadm.TopicsSet{g.topic: {partition: {}}}
 	awaitCondition(g.t, "all brokers know the new leader", func() bool {
-		_, _ = g.Admin().ElectLeaders(g.t.Context(), kadm.ElectPreferredReplica, kadm.TopicsSet{g.topic: {partition: {}}})
+		_, _ = g.Admin().ElectLeaders(g.t.Context(), kadm.ElectPreferredReplica, moving)
 		return g.DoAllBrokersReportLeader(g.t.Context(), g.partition(int(partition)), replicas[0])
 	})
 }

@@ -81,7 +81,7 @@ func TestConvertedBatchServesNoTrimmedRecords(t *testing.T) {
 	}
 
 	if !testing.Short() {
-		awaitCondition(t, "the other gateway's cache expires despite reads", func() bool { return isTrimmed(t, other, p, 0) })
+		awaitCondition(t, "the other gateway's cache expires", func() bool { return isTrimmed(t, other, p, 0) })
 	}
 }
 
