@@ -34,7 +34,7 @@ type itemCommitter struct {
 	exchange *request.Exchange
 	engine   store.Engine
 
-	items checkedUnit // all of the request's items, which are never committed as a whole
+	items checkedUnit // all of the request's items, from which each write is selected
 	acks  []store.Ack
 	errs  []error
 }
@@ -103,6 +103,11 @@ func (c *itemCommitter) planWrites(indexes []int) (writes [][]int) {
 }
 
 func benefitsFromSharedWrites(st store.Engine) bool {
+	// With a bucket, even a refusal waits for an upload, so the items of a refused write would wait for two.
+	if _, isReplicated := store.As[store.Replicated](st); isReplicated {
+		return false
+	}
+
 	units, ok := store.As[store.Units](st)
 	return ok && !traits.Of(st).CostlyTransactions && slices.Contains(units.UnitParts(), "transactions")
 }

@@ -97,14 +97,60 @@ func TestAppendsShareWrites(t *testing.T) {
 	}
 }
 
-// On Kafka, a write to several partitions would need a transaction.
-func TestGatewayGivesEachItemItsOwnWrite(t *testing.T) {
-	t.Parallel()
-	st := &writeRecorder{Engine: clusteredStore{Store: memory.Open(memory.Options{})}}
-	e := newEnvWithStore(t, st).withWideTopic()
+// replicatedStore stands for an engine with a bucket.
+type replicatedStore struct {
+	*memory.Store
+	fixedReplica
+}
 
-	e.doJSON("POST", "/appends", firstBatches(0, 3)).wantStatus(200)
-	st.wantWrites(t, 1, 1, 1)
+func (replicatedStore) Confirm(context.Context) error { return nil }
+
+// On Kafka, a shared write would need a transaction. With a bucket, its refusal would cost an upload.
+func TestEnginesThatGiveEachItemItsOwnWrite(t *testing.T) {
+	t.Parallel()
+	for name, engine := range map[string]store.Engine{
+		"gateway": clusteredStore{Store: memory.Open(memory.Options{})},
+		"bucket":  replicatedStore{Store: memory.Open(memory.Options{})},
+	} {
+		t.Run(name, func(t *testing.T) {
+			st := &writeRecorder{Engine: engine}
+			e := newEnvWithStore(t, st).withWideTopic()
+
+			e.doJSON("POST", "/appends", firstBatches(0, 3)).wantStatus(200)
+			st.wantWrites(t, 1, 1, 1)
+		})
+	}
+}
+
+// A comparison with the log can time out, and that must not fail the other items.
+func TestRetriesAreComparedWithTheLogOneByOne(t *testing.T) {
+	t.Parallel()
+	st := &writeRecorder{Engine: stack.New(openBolt(t, t.TempDir()), stack.Options{})}
+	s := serveEngine(t, st)
+	serveJSON(s, "PUT", "/topics/t", `{"partitions":2}`)
+
+	for name, retry := range map[string]struct {
+		seq   int
+		value string
+	}{
+		"an old retry":              {0, `{"a":1}`},
+		"a retry in another format": {mixtureNextSeq - 1, `{"a": 1}`},
+	} {
+		pid := newPID(t, s)
+		send := func(seq int, value string) {
+			body := appendsBody(mixtureItem("t", 0, pid, 0, seq, value), mixtureItem("t", 1, pid, 0, seq, value))
+			if response := serveJSON(s, "POST", "/appends", body); response.Code != http.StatusOK {
+				t.Errorf("%s: got %s, want status 200", name, response.Body)
+			}
+		}
+		for seq := range mixtureNextSeq {
+			send(seq, `{"a":1}`)
+			st.wantWrites(t, 2)
+		}
+
+		send(retry.seq, retry.value)
+		st.wantWrites(t, 2, 1, 1)
+	}
 }
 
 // A second write could be refused, and the item would be reported as not applied, although it is stored.

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"context"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
@@ -10,12 +9,6 @@ import (
 // tentativeGrace is how long the sequence errors of [store.Tentative] appends are ignored. A healthy producer sends the
 // refused batch alone right away, but another sender may repeat its whole request forever.
 const tentativeGrace = 10 * time.Second
-
-// isSharedWrite reports whether u holds independent appends that share a write only to save work; see
-// [store.Tentative]. The statistics must be the same as if each had been committed alone.
-func isSharedWrite(ctx context.Context, u *store.Unit) bool {
-	return len(u.Appends) > 1 && store.IsTentative(ctx)
-}
 
 // tentativeRefusals describes a series of such errors in one partition. It ends when a batch of the same epoch is
 // stored, or is refused alone.
