@@ -16,19 +16,10 @@ const (
 	// nearServerLinger is how long a batch may wait for its predecessor's response from a near server.
 	nearServerLinger = 100 * time.Millisecond
 
-	// largeRequestPause is how long combined requests stay small after one has failed. A proxy or a quota may have
-	// refused it for its size, and would otherwise refuse the first request after each pause of the route.
-	largeRequestPause = 5 * time.Minute
-)
-
-// combineLimits are the sizes of the largest batch that is combined, and of the largest body of a combined request.
-type combineLimits struct{ batchBytes, bodyBytes int }
-
-// A batch in a combined request is a third larger, because it is encoded in base64. Only small batches gain more from
-// sharing a request than that costs.
-var (
-	smallCombineLimits = combineLimits{batchBytes: 4 << 10, bodyBytes: 64 << 10}
-	largeCombineLimits = combineLimits{batchBytes: 16 << 10, bodyBytes: 256 << 10}
+	// A batch in a combined request is a third larger, because it is encoded in base64. Up to these sizes, it gains
+	// more from sharing a request than that costs.
+	maxCombinedBatchBytes     = 4 << 10
+	maxNearCombinedBatchBytes = 16 << 10
 )
 
 // A serverProximity knows whether the server is near.
@@ -52,7 +43,7 @@ func (p *serverProximity) isNear() bool { return int64(time.Since(p.created)) < 
 // is far away. But a near server responds late only because it is busy, and those requests would keep it so.
 func (c *combiner) lingerTime() time.Duration {
 	cfg := &c.p.cfg
-	if !cfg.sendWhenIdle || !c.isKnownActive() || !c.proximity.isNear() {
+	if !cfg.sendWhenIdle || !c.isActiveWithoutProbing() || !c.proximity.isNear() {
 		return cfg.linger
 	}
 
@@ -60,18 +51,11 @@ func (c *combiner) lingerTime() time.Duration {
 	return max(cfg.linger, min(nearServerLinger, cfg.deliveryTimeout/10))
 }
 
-// sizeLimits returns the limits that apply at the moment.
-func (c *combiner) sizeLimits() combineLimits {
-	if !c.proximity.isNear() || c.route.hasFailedWithin(largeRequestPause) {
-		return smallCombineLimits
+// maxBatchBytes returns the size of the largest batch that is combined at the moment.
+func (c *combiner) maxBatchBytes() int {
+	isCompressed := c.p.client.zstd != nil // base64 compresses badly
+	if isCompressed || !c.proximity.isNear() {
+		return maxCombinedBatchBytes
 	}
-
-	// A program may have lowered the size of its batches so that they pass a proxy.
-	limits := largeCombineLimits
-	limits.bodyBytes = min(limits.bodyBytes, max(c.p.cfg.batchBytes, smallCombineLimits.bodyBytes))
-
-	if c.p.client.zstd != nil { // base64 compresses badly
-		limits.batchBytes = smallCombineLimits.batchBytes
-	}
-	return limits
+	return maxNearCombinedBatchBytes
 }

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,34 +126,36 @@ func TestQuickDuplicateDoesNotMakeAServerNear(t *testing.T) {
 
 func TestLargerBatchesAreCombinedOnlyForANearServer(t *testing.T) {
 	for name, c := range map[string]struct {
-		roundTrip        time.Duration
-		option           producer.Option
-		minBody, maxBody int // of the largest combined request
+		roundTrip time.Duration
+		options   []producer.Option
+		combined  bool
 	}{
-		"near server":    {0, producer.WithBatchBytes(256 << 10), 64<<10 + 1, 256 << 10},
-		"small batches":  {0, producer.WithBatchBytes(32 << 10), 1, 64 << 10},
-		"compression":    {0, producer.WithCompression(), 0, 0},
-		"distant server": {40 * time.Millisecond, producer.WithBatchBytes(256 << 10), 0, 0},
+		"near server":    {combined: true},
+		"compression":    {options: []producer.Option{producer.WithCompression()}},
+		"distant server": {roundTrip: 40 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				p := w.combiningProducer(64, c.roundTrip, c.option)
-				before := len(w.combinedRequests())
+				p := w.combiningProducer(64, c.roundTrip, c.options...)
+				before := w.count("combined")
 				p.wantStoredAt(2, p.sendToEach(strings.Repeat("x", 15_000)))
 
-				largest := 0
-				for _, r := range w.combinedRequests()[before:] {
-					largest = max(largest, len(r.Body))
+				requests := w.combinedRequests()[before:]
+				if combined := len(requests) > 0; combined != c.combined {
+					t.Errorf("got %d combined requests, want some: %t", len(requests), c.combined)
 				}
-				if largest < c.minBody || largest > c.maxBody {
-					t.Errorf("the largest combined request had %d bytes, want %d to %d", largest, c.minBody, c.maxBody)
+				for _, r := range requests {
+					if len(r.Body) > 64<<10 {
+						t.Errorf("a combined request had %d bytes, want at most 64 KiB", len(r.Body))
+					}
 				}
 			})
 		})
 	}
 }
 
-func TestCombiningGoesOnInSmallRequestsIfLargeOnesAreRefused(t *testing.T) {
+// Each batch would pass alone.
+func TestRecordsGetThroughIfCombinedRequestsAreRefusedForTheirSize(t *testing.T) {
 	for name, refusal := range map[string]fault{
 		"proxy's 413":      {status: http.StatusRequestEntityTooLarge},
 		"firewall's 403":   {status: http.StatusForbidden},
@@ -161,33 +164,22 @@ func TestCombiningGoesOnInSmallRequestsIfLargeOnesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				p := w.combiningProducer(128, 0)
+				p := w.combiningProducer(64, 0)
+				var refused atomic.Int64
 				w.setFaults(func(r request) fault {
-					if len(r.Body) > 64<<10 {
-						return refusal
+					if len(r.Body) <= 16<<10 {
+						return fault{}
 					}
-					return fault{}
+					refused.Add(1)
+					return refusal
 				})
 
-				offset, value := int64(2), strings.Repeat("x", 2000)
-				sendRounds := func(n int) (accepted, refused int) {
-					before := len(w.combinedRequests())
-					for range n {
-						p.wantStoredAt(offset, p.sendToEach(value))
-						offset++
-						time.Sleep(10 * time.Second)
-					}
-
-					requests := w.combinedRequests()[before:]
-					refusals := slices.DeleteFunc(slices.Clone(requests), func(r request) bool { return r.Status == http.StatusOK })
-					return len(requests) - len(refusals), len(refusals)
+				for offset := range int64(5) {
+					p.wantStoredAt(2+offset, p.sendToEach(strings.Repeat("x", 15_000)))
+					time.Sleep(10 * time.Second)
 				}
-
-				if _, refused := sendRounds(1); refused == 0 {
-					t.Fatal("no combined request was refused, want one that is too large")
-				}
-				if accepted, refused := sendRounds(5); accepted == 0 || refused > 0 {
-					t.Errorf("%d further combined requests were accepted and %d refused, want only accepted ones", accepted, refused)
+				if refused.Load() == 0 {
+					t.Error("no request was refused, want combined ones that are too large")
 				}
 			})
 		})

@@ -92,8 +92,8 @@ func TestManyPartitionsShareRequests(t *testing.T) {
 					t.Errorf("400 batches took %d requests, want far fewer", requests)
 				}
 				for _, r := range w.combinedRequests() {
-					if len(r.Body) > 256<<10 || r.Status != http.StatusOK {
-						t.Errorf("got status %d for %d bytes, want 200 for at most 256 KiB", r.Status, len(r.Body))
+					if len(r.Body) > 64<<10 || r.Status != http.StatusOK {
+						t.Errorf("got status %d for %d bytes, want 200 for at most 64 KiB", r.Status, len(r.Body))
 					}
 				}
 				if len(events.tries) != 1200 {
