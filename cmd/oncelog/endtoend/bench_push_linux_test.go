@@ -2,9 +2,11 @@ package endtoend
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -216,4 +218,30 @@ func BenchmarkPushMemory(b *testing.B) {
 	b.ReportMetric(most[large]/most[small], "ratio")
 	small.stop()
 	large.stop()
+}
+
+// anonymousMemory returns the MiB that the server has in memory, without mapped files.
+func (g *serverProcess) anonymousMemory() float64 {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
+	kib, _ := strconv.ParseFloat(string(regexp.MustCompile(`RssAnon:\s+(\d+)`).FindSubmatch(status)[1]), 64)
+	return kib / 1024
+}
+
+// promptTarget starts a receiver that calls arrived for each request, and then responds at once.
+func promptTarget(b *testing.B, arrived func()) string {
+	b.Helper()
+	target := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		arrived()
+	}))
+	b.Cleanup(target.Close)
+	return target.URL
+}
+
+func reportRates(b *testing.B, events int, subject, baseline time.Duration) {
+	b.Helper()
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(float64(events*b.N)/subject.Seconds(), "events/s")
+	b.ReportMetric(float64(events*b.N)/baseline.Seconds(), "baseline-events/s")
+	b.ReportMetric(baseline.Seconds()/subject.Seconds(), "ratio")
 }
