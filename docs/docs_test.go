@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // TestNamedTestsExist: each claim, fault and threat names a test, and all tests that are named exist.
@@ -51,7 +53,7 @@ func TestScenariosAreListed(t *testing.T) {
 // visit or install from. The project is not published there, so a user would find nothing, or a stranger's code.
 func TestNoLinksToUnpublishedRepository(t *testing.T) {
 	if err := exec.CommandContext(t.Context(), "git", "ls-files", "--error-unmatch", "README.md").Run(); err != nil {
-		t.Skip("this test needs git and a clone of the repository: ", err)
+		testenv.Lacks(t, "git and a clone of the repository", err)
 	}
 	// Import paths have none of these prefixes.
 	const address = `((://|www\.|git@|pkg\.go\.dev/|go (get|install) (-u )?)github\.com[/:]|github:)oncelog/`

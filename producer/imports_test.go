@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // A program that links the client gets neither the server nor an engine with it.
@@ -12,7 +14,7 @@ func TestClientImportsNeitherServerNorEngine(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f",
 		"{{if not .Standard}}{{.ImportPath}}{{end}}", ".").Output()
 	if err != nil {
-		t.Skip("no go command:", err)
+		testenv.Lacks(t, "go list", err)
 	}
 
 	for dep := range strings.FieldsSeq(string(out)) {

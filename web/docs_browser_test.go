@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"net/url"
 	"os"
-	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -26,6 +25,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/openapi/spec"
 	"github.com/oncelog/oncelog/server"
@@ -54,7 +54,7 @@ const browserTimeout = 8 * time.Minute
 // violated its content security policy, or sent a request to another host.
 func openDocs(t *testing.T) *docsPage {
 	t.Helper()
-	chromium := findChromium(t)
+	chromium := testenv.FindChromium(t)
 
 	key, err := webhook.KeyIn(t.TempDir())
 	if err != nil {
@@ -103,22 +103,6 @@ func openDocs(t *testing.T) *docsPage {
 		}
 	})
 	return p
-}
-
-// findChromium returns the path of a browser. Without one, the test is skipped, or fails if ONCELOG_REQUIRE_BROWSER is
-// set.
-func findChromium(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	if os.Getenv("ONCELOG_REQUIRE_BROWSER") != "" {
-		t.Fatal("there is no Chromium")
-	}
-	t.Skip("there is no Chromium")
-	return ""
 }
 
 // watch records the page's errors and forbidden requests. Policy violations arrive as log entries.

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 )
 
@@ -36,9 +37,11 @@ func TestTabInBash(t *testing.T) {
 		"plain": os.DevNull, "bash-completion": "/usr/share/bash-completion/bash_completion",
 	} {
 		t.Run(name, func(t *testing.T) {
+			testenv.NeedPrograms(t, "bash")
 			if _, err := os.Stat(library); err != nil {
-				t.Skip(err)
+				testenv.Lacks(t, name, err)
 			}
+
 			home := t.TempDir()
 			if err := os.WriteFile(filepath.Join(home, "saved-secret"), nil, 0o600); err != nil {
 				t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -37,7 +38,7 @@ func startDemo(t *testing.T, listen, dir string) (cmd *exec.Cmd, url string, out
 // No finding needs attention.
 func TestPageOfTheDemo(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	_, url, _ := startDemo(t, "127.0.0.1:0", t.TempDir())
 	client, err := producer.NewClient(url)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 )
 
@@ -21,6 +22,7 @@ func wantPrintedParts(t *testing.T, output string, parts ...string) {
 // runPrinted lets a shell run the one command that erase has printed, with more flags. Its environment names no server.
 func runPrinted(t *testing.T, output, more string) string {
 	t.Helper()
+	testenv.NeedPrograms(t, "sh")
 	printed := regexp.MustCompile(`(?m)^  oncelog erase .*`).FindAllString(output, -1)
 	if len(printed) != 1 || strings.Contains(printed[0], "--yes") || !strings.Contains(printed[0], "--url=") {
 		t.Fatalf("got the commands %q, want one with --url and without --yes:\n%s", printed, output)

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -19,9 +20,7 @@ import (
 // there. A command that root runs on it changes nothing of root's through them, and leaves
 // files that the server can read.
 func TestRootFollowsNoLinks(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 
 	const user = 54321
 	for link, args := range map[string][]string{
@@ -74,9 +73,7 @@ func TestRootFollowsNoLinks(t *testing.T) {
 // TestRestoreFollowsNoLinks: root may restore a store of the server's user. A link there must not give that user a copy
 // of root's file.
 func TestRestoreFollowsNoLinks(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	g := newServerProcess(t)
 	old, data := t.TempDir(), t.TempDir()
 	secret, file := filepath.Join(t.TempDir(), "secret.db"), filepath.Join(old, "oncelog.db")
@@ -105,9 +102,7 @@ func TestRestoreFollowsNoLinks(t *testing.T) {
 // The server's user may also own the directory above the data, and replace the data with a link to another user's
 // store.
 func TestRootStaysInside(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	const user, other = 54321, 54322
 	g := newServerProcess(t)
 	home, store := t.TempDir(), t.TempDir()
@@ -171,9 +166,7 @@ func TestRootStaysInside(t *testing.T) {
 // TestServerDropsRoot: root may start the server in the directory of the server's user, perhaps to see why it fails. With
 // links there, that user could make it read and write any file of root's.
 func TestServerDropsRoot(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	g := newUnstartedServer(t)
 	must(t, errors.Join(os.Mkdir(g.data, 0o700), os.Chown(g.data, 54321, 0)))
 	g.start()
@@ -188,9 +181,7 @@ func TestServerDropsRoot(t *testing.T) {
 
 // The owner of the directory above root's data can replace the data directory, and put links beside it.
 func TestServerOfRootKeepsItsDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 
 	g := newUnstartedServer(t, "--listen-file", "url")
 	g.dir = filepath.Dir(g.data)
@@ -211,9 +202,7 @@ func TestServerOfRootKeepsItsDirectory(t *testing.T) {
 
 // In a directory like /tmp, another user could create the data directory between the check and its use.
 func TestRootReservesItsDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	tmp := t.TempDir()
 	must(t, os.Chmod(tmp, os.ModeSticky|0o777))
 
@@ -227,9 +216,7 @@ func TestRootReservesItsDirectory(t *testing.T) {
 // TestRootRefusesDanglingLinks: the server's user can move its directory away while root looks for the owner, and then
 // move it back.
 func TestRootRefusesDanglingLinks(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	home, link := t.TempDir(), filepath.Join(t.TempDir(), "link")
 
 	must(t, errors.Join(os.Chown(home, 54321, 54321), os.Symlink(filepath.Join(home, "data"), link)))
@@ -242,9 +229,8 @@ func TestRootRefusesDanglingLinks(t *testing.T) {
 
 // Commands must resolve paths as the kernel does, or they would check one directory and use another.
 func TestRootResolvesLikeTheSystem(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
+	testenv.NeedPrograms(t, "bash")
 
 	g := newServerProcess(t)
 	script := exec.Command("bash", "-exc", `
@@ -271,9 +257,7 @@ func TestRootResolvesLikeTheSystem(t *testing.T) {
 // revocation.
 func TestTokensThatTheServerMayNotRead(t *testing.T) {
 	testrun.Long(t)
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 
 	const user = 54321
 	g := newUnstartedServer(t)
@@ -299,9 +283,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 // TestTokenFileWithRootsGroupIsRefused: a file that root has copied may still belong to root's group. The server might depend on that
 // group to read it, so the command does not change the mode, but says what to do.
 func TestTokenFileWithRootsGroupIsRefused(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("this test must run as root")
-	}
+	testenv.NeedRoot(t)
 	const user = 54321
 	dir := t.TempDir()
 	file := filepath.Join(dir, "access.json")

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // TestScripts runs the transcripts in testdata against the real command. They have
@@ -18,6 +20,7 @@ import (
 //	server stop            SIGTERM, must end with code 0
 //	server kill            SIGKILL
 //	exits CODE oncelog …   runs a command that must end with the code
+//	needs PROGRAM…         skips the script unless the programs are installed
 //
 // At the end of each, `oncelog check` must find nothing in $WORK/data.
 func TestScripts(t *testing.T) {
@@ -39,6 +42,7 @@ func TestScripts(t *testing.T) {
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"server": serverCommand,
 			"exits":  exitsCommand,
+			"needs":  needsCommand,
 		},
 	})
 }
@@ -82,4 +86,12 @@ func exitsCommand(ts *testscript.TestScript, neg bool, args []string) {
 	if strconv.Itoa(code) != args[0] {
 		ts.Fatalf("got exit code %d, want %s", code, args[0])
 	}
+}
+
+func needsCommand(ts *testscript.TestScript, neg bool, programs []string) {
+	g, ok := ts.Value("gateway").(*serverProcess)
+	if !ok || neg || len(programs) == 0 {
+		ts.Fatalf("usage: needs PROGRAM...")
+	}
+	testenv.NeedPrograms(g.tb, programs...)
 }

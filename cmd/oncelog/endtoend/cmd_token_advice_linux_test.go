@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/server/access"
 )
 
@@ -40,9 +41,7 @@ func TestTokenCreateWarnsOfADefaultDirectoryWithoutAStore(t *testing.T) {
 
 func TestInaccessibleTokenFileIsExplained(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can run a command as another user")
-	}
+	testenv.NeedRoot(t)
 
 	const user = 1000
 	dir := t.TempDir()
@@ -87,9 +86,7 @@ func TestInaccessibleTokenFileIsExplained(t *testing.T) {
 func TestReadOnlyTokenFileIsExplained(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skipf("this test needs the right to mount a file system: %v", err)
-	}
+	testenv.NeedMount(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
 
 	create := []string{"token", "create", "--scope", "admin", "--name", "anna", "--data", dir}

@@ -170,10 +170,6 @@ func fromCompose(t *testing.T, file, name string) *deployment {
 // fromKubernetes runs the commands at the top of a manifest, and returns some of its pods.
 func fromKubernetes(t *testing.T, file string, count int) (pods []*deployment) {
 	t.Helper()
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip(err)
-	}
-
 	text, _, _ := strings.Cut(deployFile(t, file), "\n---\n")
 	operator := newWalkthrough(t, "")
 	for _, command := range captures(`^#   ((?:oncelog|openssl) .*)`, text) {

@@ -26,6 +26,7 @@ func deployRecipe(t *testing.T, text string) string {
 
 // runRecipe runs commands as an interactive shell does, which continues after a failure, and returns their output.
 func (w *walkthrough) runRecipe(commands string) string {
+	needOpenSSLIfUsed(w.t, commands)
 	cmd := exec.CommandContext(w.t.Context(), "bash", "-c", strings.NewReplacer(w.replacements...).Replace(commands))
 	cmd.Dir, cmd.Env = w.dir, w.env
 	out, _ := cmd.CombinedOutput() // the tests look at what the commands have done

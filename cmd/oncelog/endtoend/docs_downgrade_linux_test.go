@@ -1,12 +1,14 @@
 package endtoend
 
 import (
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
@@ -53,10 +55,11 @@ func buildRelease(t *testing.T, commit string) string {
 	archive := exec.CommandContext(t.Context(), "git", "archive", "-o", filepath.Join(dir, "source.tar"), commit)
 	archive.Dir = "../../.."
 	if out, err := archive.CombinedOutput(); err != nil {
-		t.Skipf("the checkout lacks the commit %s: %v\n%s", commit, err, out)
+		testenv.Lacks(t, "git and a clone with the commit "+commit, fmt.Errorf("%w\n%s", err, out))
 	}
 
 	const commands = "tar -xf source.tar; go build -trimpath -o oncelog ./cmd/oncelog"
+	testenv.NeedPrograms(t, "sh", "tar")
 	build := exec.CommandContext(t.Context(), "sh", "-ec", commands)
 	build.Dir = dir
 	if out, err := build.CombinedOutput(); err != nil {

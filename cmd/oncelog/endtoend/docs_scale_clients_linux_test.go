@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -207,7 +208,7 @@ with Client(url) as log:
 }
 
 func sendWithTypeScript(t *testing.T, proxy string, ids []string, _ bool) {
-	runClientScript(t, "typescript/dist/index.js", proxy, ids, findNode(t), "--input-type=module", "-e", `
+	runClientScript(t, "typescript/dist/index.js", proxy, ids, testenv.FindNode(t), "--input-type=module", "-e", `
 const [path, url, ...ids] = process.argv.slice(1);
 const { Client } = await import(path);
 

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -27,10 +28,7 @@ import (
 func TestSyslogNG(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	program, err := exec.LookPath("syslog-ng")
-	if err != nil && os.Getenv("ONCELOG_REQUIRE_SHIPPER") == "" {
-		t.Skip("syslog-ng is not installed")
-	}
+	testenv.NeedPrograms(t, "syslog-ng")
 
 	g := newServerProcess(t)
 	g.createTopic("logs", 1, openapi.TopicConfig{})
@@ -79,7 +77,7 @@ func TestSyslogNG(t *testing.T) {
 	}
 
 	write(slices.Repeat([]string{"a full batch and a half"}, 750)...)
-	wait := startSyslogNG(t, program, dir,
+	wait := startSyslogNG(t, dir,
 		strings.NewReplacer("/var/log/app.log", file.Name(), "http://localhost:8080", proxy.URL))
 	for round := 0; round < maxRounds && regrouped.Load() < enough; round++ {
 		wait(dropped)
@@ -107,7 +105,7 @@ func TestSyslogNG(t *testing.T) {
 
 // startSyslogNG runs the configuration in the manual until the test ends. It returns a function that waits for an
 // event, and fails the test if syslog-ng ends first.
-func startSyslogNG(t *testing.T, program, dir string, adapt *strings.Replacer) (wait func(event <-chan struct{})) {
+func startSyslogNG(t *testing.T, dir string, adapt *strings.Replacer) (wait func(event <-chan struct{})) {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/shippers.md")
 	if err != nil {
@@ -120,7 +118,7 @@ func startSyslogNG(t *testing.T, program, dir string, adapt *strings.Replacer) (
 		t.Fatal(err)
 	}
 
-	cmd := exec.CommandContext(t.Context(), program, "--foreground", "--stderr", "--no-caps", "--cfgfile",
+	cmd := exec.CommandContext(t.Context(), "syslog-ng", "--foreground", "--stderr", "--no-caps", "--cfgfile",
 		filepath.Join(dir, "conf"),
 		"--persist-file", filepath.Join(dir, "persist"), "--pidfile", filepath.Join(dir, "pid"), "--control",
 		filepath.Join(dir, "ctl"))

@@ -3,7 +3,6 @@ package endtoend
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -12,17 +11,14 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // TestWebhookTutorial types the tutorial's commands in their order, and compares what they and the shop print with what
 // the tutorial shows. Only the ports differ. The guide to dead letters goes on from there.
 func TestWebhookTutorial(t *testing.T) {
 	t.Parallel()
-	for _, program := range []string{"python3", "openssl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
+	testenv.NeedPrograms(t, "python3", "openssl")
 
 	r := newDocShell(t)
 	r.root = t.TempDir()

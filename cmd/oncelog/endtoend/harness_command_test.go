@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // commandProcess is a running client command, such as `oncelog consume`.
@@ -221,4 +223,10 @@ func isMissing(t *testing.T, path string) {
 	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("%s should not exist: %v", path, err)
 	}
+}
+
+// needCurl skips the test unless there is a curl with the option --json, which the manual uses.
+func needCurl(t *testing.T) {
+	t.Helper()
+	testenv.NeedVersion(t, "curl 7.82 or newer", "curl", "--json", "{}", "--version")
 }

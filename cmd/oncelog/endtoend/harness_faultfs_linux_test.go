@@ -2,12 +2,12 @@ package endtoend
 
 import (
 	"context"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
 )
 
@@ -55,12 +55,7 @@ func waitUntilOpen(t *testing.T, g *serverProcess, topic string) {
 func smallDisk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"); err != nil {
-		if os.Getenv("ONCELOG_REQUIRE_MOUNTS") != "" {
-			t.Fatalf("mount: %v", err)
-		}
-		t.Skipf("a file system of 32 MiB cannot be mounted (it takes root): %v", err)
-	}
+	testenv.NeedMount(t, syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32m"))
 	t.Cleanup(func() {
 		// A process that another test is starting may hold a file here for a moment.
 		if err := syscall.Unmount(dir, syscall.MNT_DETACH); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
@@ -58,7 +58,7 @@ var browser struct {
 // openPage opens the server's status page in a tab that shares no state with other tabs.
 func openPage(t *testing.T, g *serverProcess) *page {
 	t.Helper()
-	program := findChromium(t)
+	program := testenv.FindChromium(t)
 	browser.once.Do(func() {
 		options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(program),
 			chromedp.DisableGPU, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true))
@@ -104,25 +104,9 @@ func newPageServer(t *testing.T, flags ...string) *serverProcess {
 	if os.Getenv(screenshotsVariable) == "" {
 		testrun.Long(t)
 	}
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	return newServerProcess(t, flags...)
-}
-
-// findChromium returns the path of a browser. If there is none, it skips the test, or fails it if
-// ONCELOG_REQUIRE_BROWSER is set.
-func findChromium(t *testing.T) string {
-	t.Helper()
-	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
-		if program, err := exec.LookPath(name); err == nil {
-			return program
-		}
-	}
-	if os.Getenv("ONCELOG_REQUIRE_BROWSER") != "" {
-		t.Fatal("there is no Chromium")
-	}
-	t.Skip("there is no Chromium")
-	return ""
 }
 
 // watch records the browser events that fail the test. Violations of the content security policy arrive as log entries.

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
@@ -205,7 +206,7 @@ func startPythonOrderProducer(t *testing.T, url, name string) orderProducer {
 
 func startTypeScriptOrderProducer(t *testing.T, url, name string) orderProducer {
 	t.Helper()
-	return startScriptOrderProducer(t, findNode(t), "testdata/order_producer.mjs", url, name)
+	return startScriptOrderProducer(t, testenv.FindNode(t), "testdata/order_producer.mjs", url, name)
 }
 
 func startScriptOrderProducer(t *testing.T, program string, args ...string) *scriptOrderProducer {
@@ -252,18 +253,8 @@ func (p *scriptOrderProducer) call(line string) (duplicate bool, err error) {
 // findPython returns a Python that can run the client, or skips the test.
 func findPython(t *testing.T) string {
 	t.Helper()
-	chosen := os.Getenv("ONCELOG_PYTHON")
-	if chosen == "" && exec.Command("python3", "-c", "import httpx").Run() != nil {
-		t.Skip("python3 lacks httpx, and ONCELOG_PYTHON names no other Python")
-	}
-	return cmp.Or(chosen, "python3")
-}
-
-// findNode returns the command for Node.js, or skips the test.
-func findNode(t *testing.T) string {
-	t.Helper()
-	if _, err := exec.LookPath("node"); err != nil && os.Getenv("ONCELOG_REQUIRE_NODE") == "" {
-		t.Skip(err)
-	}
-	return "node"
+	python := cmp.Or(os.Getenv("ONCELOG_PYTHON"), "python3")
+	testenv.NeedVersion(t, "Python 3.10 or newer with httpx, as python3 or in ONCELOG_PYTHON",
+		python, "-c", "import httpx, sys; sys.exit(sys.version_info < (3, 10))")
+	return python
 }

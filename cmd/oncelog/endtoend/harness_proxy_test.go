@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 )
 
@@ -51,10 +52,10 @@ func runProxyRecipeOfPage(t *testing.T, pageName, name string, recipe int, upstr
 		program, err = exec.LookPath("/usr/sbin/" + name)
 	}
 	if err != nil {
-		if name == "nginx" && os.Getenv("ONCELOG_REQUIRE_BROWSER") != "" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
+		testenv.Lacks(t, name, err)
+	}
+	if name == "nginx" {
+		testenv.NeedVersion(t, "nginx 1.19.5 or newer", program, "-e", "stderr", "-v")
 	}
 
 	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", pageName+".md"))
@@ -114,13 +115,10 @@ func needProxy(t *testing.T, name string) {
 
 	needed := regexp.MustCompile(`Caddy ([\d.]+) or newer`).FindStringSubmatch(testkit.Pages(t)["proxy"])[1]
 	found, err := exec.Command(name, "version").Output()
-	if err == nil && slices.Compare(version(string(found)), version(needed)) >= 0 {
-		return
+	if err == nil && slices.Compare(version(string(found)), version(needed)) < 0 {
+		err = fmt.Errorf("caddy version says %q", found)
 	}
-
-	giveUp := t.Skipf
-	if os.Getenv("ONCELOG_REQUIRE_CADDY") != "" {
-		giveUp = t.Fatalf
+	if err != nil {
+		testenv.Lacks(t, "Caddy "+needed+" or newer", err)
 	}
-	giveUp("this needs Caddy %s, but caddy version says %q (%v)", needed, found, err)
 }

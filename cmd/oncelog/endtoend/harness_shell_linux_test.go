@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 )
 
@@ -34,11 +35,8 @@ type docShell struct {
 
 func newDocShell(t *testing.T) *docShell {
 	t.Helper()
-	for _, program := range []string{"bash", "curl", "go"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
+	testenv.NeedPrograms(t, "bash")
+	needCurl(t)
 
 	root, err := filepath.Abs("../../..")
 	if err != nil {
@@ -69,6 +67,7 @@ func (r *docShell) run(commands string, env ...string) string {
 }
 
 func (r *docShell) command(commands string, env ...string) *exec.Cmd {
+	needOpenSSLIfUsed(r.t, commands)
 	script := strings.ReplaceAll(r.variables+commands, "https://shop.example", r.shop)
 	cmd := exec.CommandContext(r.t.Context(), "bash", "-euc", script)
 	cmd.Dir, cmd.Env = r.root, append(slices.Clone(r.env), env...)
@@ -198,4 +197,12 @@ func captures(pattern, text string) (all []string) {
 		all = append(all, match[1])
 	}
 	return all
+}
+
+// needOpenSSLIfUsed skips the test if the commands use openssl, and it is not installed.
+func needOpenSSLIfUsed(t *testing.T, commands string) {
+	t.Helper()
+	if strings.Contains(commands, "openssl ") {
+		testenv.NeedPrograms(t, "openssl")
+	}
 }

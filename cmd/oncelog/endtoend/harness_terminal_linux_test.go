@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // openTerminal returns the two ends of a pseudoterminal.
@@ -13,7 +15,7 @@ func openTerminal(t *testing.T) (keyboard, terminal *os.File) {
 	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	if err != nil {
-		t.Skipf("there are no terminals here: %v", err)
+		testenv.Lacks(t, "a pseudoterminal", err)
 	}
 	t.Cleanup(func() { keyboard.Close() })
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // walkthrough runs the console examples of a guide, and compares their output with what the guide shows.
@@ -29,11 +30,9 @@ type walkthrough struct {
 
 func newWalkthrough(t *testing.T, page string) *walkthrough {
 	t.Helper()
-	for _, program := range []string{"bash", "curl"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(err)
-		}
-	}
+	testenv.NeedPrograms(t, "bash")
+	needCurl(t)
+
 	w := &walkthrough{t: t, page: page, dir: t.TempDir()}
 	w.env = append(os.Environ(), "CURL_HOME="+w.dir, "no_proxy=*")
 	w.writeFile(".curlrc", "silent\nshow-error\n")
@@ -91,6 +90,8 @@ func (w *walkthrough) run(command string) string {
 		do()
 		return ""
 	}
+
+	needOpenSSLIfUsed(w.t, command)
 	cmd := exec.CommandContext(w.t.Context(), "bash", "-euc", command)
 	cmd.Dir, cmd.Env = w.dir, w.env
 	out, err := cmd.CombinedOutput()

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -153,7 +154,7 @@ func newWideTraffic(t *testing.T, o balancerOptions) *wideTraffic {
 	}
 
 	add("Python").startProgram(t, findPython(t), "-Bc", wideSenderInPython)
-	add("TypeScript").startProgram(t, findNode(t), "--input-type=module", "-e", wideSenderInTypeScript)
+	add("TypeScript").startProgram(t, testenv.FindNode(t), "--input-type=module", "-e", wideSenderInTypeScript)
 	add("Go").startInGo(t)
 	return w
 }

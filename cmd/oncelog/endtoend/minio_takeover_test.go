@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/access"
@@ -143,7 +144,7 @@ func TestMinIOMakesNoSecretKey(t *testing.T) {
 }
 
 func TestMinIOPage(t *testing.T) {
-	findChromium(t)
+	testenv.FindChromium(t)
 	p := newStoreInMinIO(t)
 	writer := p.startWriter("--secret-key-file", writeTempFile(t, strings.Repeat("k", 32)))
 	openPage(t, writer).waitForText("#bucket", "Second copy in "+p.url+": up to date")

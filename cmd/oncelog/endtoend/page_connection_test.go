@@ -15,6 +15,7 @@ import (
 	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -104,7 +105,7 @@ func TestPageTitleCountsDeadLetters(t *testing.T) {
 // A browser that blocks cookies throws as soon as a script names either kind of storage.
 func TestPageWithStorageBlocked(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})

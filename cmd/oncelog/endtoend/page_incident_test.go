@@ -11,6 +11,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -65,7 +66,7 @@ func (b *brokenHandler) wantResent(t *testing.T, indexes ...int) {
 func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g, handler := newServerWithAuth(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
 	target := httptest.NewServer(handler)

@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 func TestPageAsksForANewJWTWhenItsOwnExpires(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
@@ -54,7 +55,7 @@ func TestPageAsksForANewJWTWhenItsOwnExpires(t *testing.T) {
 
 func TestPageShowsSubjectsAndAnIssuersOutage(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -274,7 +275,7 @@ func TestPageBehindAProxy(t *testing.T) {
 // restarts. If it was away for too long, it goes on with what is left.
 func TestFollowExample(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("parcels", 1, openapi.TopicConfig{})
@@ -321,7 +322,7 @@ func TestFollowExample(t *testing.T) {
 // On a server with access control, the page asks for a token, rejects an invalid one and works with a valid one.
 func TestPageWithToken(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	token := g.createToken("--scope", "consume", "--name", "screen")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -24,7 +25,7 @@ func (p *page) download(format string) string {
 // The export links must also work on a server that requires tokens.
 func TestPageSearchesAndExports(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})

@@ -242,6 +242,7 @@ func TestPageRecordsOfANewTopic(t *testing.T) {
 // TestPageFirstRun: a server without topics offers the commands of a first append, and no empty
 // charts. The commands work as they stand, the last of them twice.
 func TestPageFirstRun(t *testing.T) {
+	needCurl(t)
 	g := newPageServer(t)
 	g.awaitFirstSample()
 	p := openPage(t, g)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -129,7 +130,7 @@ func TestPageShowsAWrongSecretKey(t *testing.T) {
 // TestPageFindsEventsWithoutAdmin: the page advises a token with the scope consume, which may not read settings.
 func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	testrun.Long(t)
-	findChromium(t)
+	testenv.FindChromium(t)
 	t.Parallel()
 	g := newServerWithAuth(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 func TestOverriddenConfigIsWarnedAboutWithoutItsValues(t *testing.T) {
@@ -32,9 +34,7 @@ func TestOverriddenConfigIsWarnedAboutWithoutItsValues(t *testing.T) {
 // A container that runs with another --user may not enter its volume.
 func TestForbiddenDataDirectoryIsNamedWithItsOwner(t *testing.T) {
 	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can run a command as another user")
-	}
+	testenv.NeedRoot(t)
 
 	// The other user can reach neither the test's directories nor the binary by their paths, so it inherits both.
 	parent := t.TempDir()

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access/certtest"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -104,7 +105,7 @@ func TestOneAddressShowsOnlyTheWriter(t *testing.T) {
 func TestPageOfAStandbyThatTakesOver(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
-	findChromium(t)
+	testenv.FindChromium(t)
 	flags := newStoreInMockS3(t).withServeFlags()
 	writer, standby := newServerProcess(t, flags...), newUnstartedServer(t, flags...)
 	standby.launch()

@@ -252,7 +252,7 @@ def check_crashes(server, backend):
 chromium = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None)
 if not chromium:
     print("skipped: there is no Chromium")
-    sys.exit(1 if os.environ.get("ONCELOG_REQUIRE_BROWSER") else 0)
+    sys.exit(1 if os.environ.get("ONCELOG_REQUIRE_PROGRAMS") else 0)
 
 ends = ExitStack()
 ports = {in_guide: ends.enter_context(reserved_port()) for in_guide in ("8080", "8000")}

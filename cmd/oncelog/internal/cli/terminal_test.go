@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -89,9 +90,7 @@ func TestShellWordsSurviveAShell(t *testing.T) {
 		t.Errorf("sanitizeLine(%q) = %q, want it unchanged", script, got)
 	}
 
-	if _, err := exec.LookPath("bash"); err != nil {
-		t.Skip("bash is not installed")
-	}
+	testenv.NeedPrograms(t, "bash")
 	got, err := exec.Command("bash", "-c", script).Output()
 	if want := strings.Join(words, "\x00") + "\x00"; err != nil || string(got) != want {
 		t.Errorf("%s prints %q, %v; want %q", script, got, err, want)

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 func TestMemoryInMeminfo(t *testing.T) {
@@ -31,9 +33,7 @@ func TestMemoryInMeminfo(t *testing.T) {
 // systemd hides files in /proc from a hardened service (ProcSubset=pid). If the server took the memory to be unlimited
 // there, clients without a token could fill it.
 func TestMemoryOfAHardenedService(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can hide a file")
-	}
+	testenv.NeedRoot(t)
 
 	limit := make(chan int64)
 	go func() {

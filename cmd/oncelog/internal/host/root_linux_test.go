@@ -5,13 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 // Root must not trust a file in /tmp, because its owner could swap it for a link between the check and its use.
 func TestRootTrustsNoFileInTmp(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can change a file's owner")
-	}
+	testenv.NeedRoot(t)
 
 	tmp := t.TempDir()
 	file := filepath.Join(tmp, "backup")

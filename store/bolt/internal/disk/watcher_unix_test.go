@@ -9,10 +9,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/oncelog/oncelog/internal/testenv"
 )
 
 func runShell(t *testing.T, dir, script string) {
 	t.Helper()
+	testenv.NeedPrograms(t, "sh")
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
