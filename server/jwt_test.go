@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/server/access"
@@ -222,6 +223,7 @@ func TestSubjectsLeaveBodyMemoryForOtherCallers(t *testing.T) {
 }
 
 func TestLongPollEndsWithItsJWTButAnExportDoesNot(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	st := newPagedStore()
 	l := newAuthEnvWithStore(t, st, access.Options{})

@@ -14,6 +14,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/bolt/internal/tails"
@@ -313,6 +314,7 @@ func (s *repairedStore) compareStream() {
 
 // TestRepairAgainstModel damages one page of each kind, and the write-ahead log.
 func TestRepairAgainstModel(t *testing.T) {
+	testenv.Slow(t)
 	t.Parallel()
 	for seed := range testrun.Size[uint64](3, 12) {
 		state := []string{"stopped", "killed", "killed format 7"}[seed%3]

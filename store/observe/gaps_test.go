@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/observe"
 	"github.com/oncelog/oncelog/store/storetest"
@@ -182,6 +183,7 @@ func TestRestartOfAProducerKeepsTheTimerOfItsGap(t *testing.T) {
 
 // One stuck device must stay reported in a large fleet.
 func TestResolvedTroublesDoNotEvictOpenOnes(t *testing.T) {
+	testenv.Slow(t)
 	withRig(t, func(r *rig) {
 		for n := range 5000 {
 			pid := r.leaveGap()
