@@ -68,7 +68,7 @@ func (r *Records) End(from int64) int64 {
 // StoredBatch is a batch in the log. Its checksum has been verified.
 type StoredBatch struct {
 	BatchHeader
-	Bytes []byte // the encoded batch; see package batch
+	Bytes []byte // the encoded batch, which the caller must not modify; see package batch
 }
 
 // BatchHeader describes a stored batch.
