@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // TestNamedTestsExist: each claim, fault and threat names a test, and all tests that are named exist.

@@ -10,12 +10,12 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // Each JWT has two grants, and may use a route only if one of them alone allows that.

@@ -25,7 +25,6 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/openapi/spec"
 	"github.com/oncelog/oncelog/server"
@@ -33,6 +32,7 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/server/webhook/signature"
 	"github.com/oncelog/oncelog/store/bolt"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

@@ -14,11 +14,11 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/bolt/internal/tails"
 	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

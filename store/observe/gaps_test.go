@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/observe"
 	"github.com/oncelog/oncelog/store/storetest"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // leaveGap stores sequence 0 of a new producer. Its sequence 3 then waits in vain for 1 and 2.

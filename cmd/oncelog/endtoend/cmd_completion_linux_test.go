@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // TestTabInBash types each line up to its | into an interactive bash, and then Tab, which must add the rest.

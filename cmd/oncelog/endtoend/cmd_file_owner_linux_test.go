@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

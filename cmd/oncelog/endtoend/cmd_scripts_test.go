@@ -10,7 +10,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // TestScripts runs the transcripts in testdata against the real command. They have

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 func TestTokenCreateWarnsOfADefaultDirectoryWithoutAStore(t *testing.T) {

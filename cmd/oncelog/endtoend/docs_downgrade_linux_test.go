@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // eventsPerSender is enough for a wrong choice of pair to show in at least one event.

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // TestWebhookTutorial types the tutorial's commands in their order, and compares what they and the shop print with what

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // commandProcess is a running client command, such as `oncelog consume`.

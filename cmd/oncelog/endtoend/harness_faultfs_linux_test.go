@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/store/storetest/faultfs"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // serveFaults serves the fault-injecting file system if this process was started for that purpose.

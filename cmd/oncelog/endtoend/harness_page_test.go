@@ -20,7 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

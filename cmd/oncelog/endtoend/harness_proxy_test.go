@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // behindProxy starts nginx or Caddy with the settings in docs/proxy.md, and returns the URL of g behind it.

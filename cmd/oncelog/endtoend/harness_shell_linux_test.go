@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // docShell runs the shell blocks of a documentation page, as a reader would in one terminal.

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // walkthrough runs the console examples of a guide, and compares their output with what the guide shows.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // A wideSender is a program with one of the client libraries, behind a balancer of its own. In each round, it sends a

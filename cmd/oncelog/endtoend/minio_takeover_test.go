@@ -13,11 +13,11 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/webhook"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // appendOnce appends a text with itself as the idempotency key, and expects an offset.

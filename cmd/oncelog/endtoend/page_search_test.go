@@ -8,9 +8,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

@@ -17,9 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access/certtest"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 // hostileText sets a terminal's title, clears its screen, and adds a line.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/oncelog/oncelog/internal/testenv"
+	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
 func TestMemoryInMeminfo(t *testing.T) {

@@ -3,6 +3,9 @@
 //
 // In CI, such a skip would hide that a test never runs. So .ci/run sets two variables there, which turn it into a
 // failure: ONCELOG_REQUIRE_PROGRAMS for programs, and ONCELOG_REQUIRE_MOUNTS for root and FUSE.
+//
+// This package is an implementation detail of oncelog's own tests. It is public only because tests in all top-level
+// directories import it, and it gains no new exported names.
 package testenv
 
 import (
