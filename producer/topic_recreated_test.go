@@ -20,7 +20,6 @@ import (
 // recreateTopic replaces the topic "t", as another program would.
 func (w *world) recreateTopic(partitions int) {
 	w.t.Helper()
-	time.Sleep(time.Millisecond) // gives the new topic another creation time
 	noError(w.t, w.store.DeleteTopic(w.t.Context(), "t"))
 	must[store.Topic](w.t)(w.store.CreateTopic(w.t.Context(), "t", partitions, store.DefaultConfig()))
 }
@@ -47,10 +46,11 @@ func wantKeysSpreadOver(t *testing.T, p *producer.Producer, partitions int) {
 }
 
 // A gatewayImitator removes the creation time from topics' descriptions. If staleCount is set, they also have that
-// partition count.
+// partition count. If restored is set, they say that the topic comes from a backup.
 type gatewayImitator struct {
 	http.RoundTripper
 	staleCount atomic.Int64
+	restored   atomic.Bool
 }
 
 func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -63,6 +63,9 @@ func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
 	body = regexp.MustCompile(`,"createdAt":"[^"]*"`).ReplaceAll(body, nil)
 	if count := g.staleCount.Load(); count > 0 {
 		body = regexp.MustCompile(`"partitions":\d+`).ReplaceAll(body, strconv.AppendInt([]byte(`"partitions":`), count, 10))
+	}
+	if g.restored.Load() {
+		body = bytes.Replace(body, []byte("{"), []byte(`{"restoredAt":"2026-01-02T03:04:05.678Z",`), 1)
 	}
 	res.Body = io.NopCloser(bytes.NewReader(body))
 	return res, err
@@ -157,14 +160,18 @@ func TestStaleResponseDoesNotLowerTheCount(t *testing.T) {
 		refreshMetadata(t, p)
 		wantKeysSpreadOver(t, p, 6)
 
-		// No response is stale for this long, so the topic must be a new one.
-		time.Sleep(time.Minute)
+		time.Sleep(time.Hour)
+		refreshMetadata(t, p)
+		wantKeysSpreadOver(t, p, 6)
+
+		// A backup may be from before the topic grew.
+		gateway.restored.Store(true)
 		refreshMetadata(t, p)
 		wantKeysSpreadOver(t, p, 3)
 	})
 }
 
-func TestCountRecoversFromAStaleRefusal(t *testing.T) {
+func TestStaleRefusalDoesNotMoveKeys(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		gateway := &gatewayImitator{RoundTripper: w.network}
@@ -173,13 +180,12 @@ func TestCountRecoversFromAStaleRefusal(t *testing.T) {
 		wantKeysSpreadOver(t, p, 3)
 
 		gateway.staleCount.Store(2)
-		w.setFaults(faultsInOrder(fault{code: producer.CodeUnknownPartition}))
-		wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownPartition, openapi.NotApplied)
-		wantKeysSpreadOver(t, p, 2)
-
-		gateway.staleCount.Store(0)
-		refreshMetadata(t, p)
-		wantKeysSpreadOver(t, p, 3)
+		for range 2 {
+			w.setFaults(faultsInOrder(fault{code: producer.CodeUnknownPartition}))
+			wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownPartition, openapi.NotApplied)
+			wantKeysSpreadOver(t, p, 3)
+			time.Sleep(time.Hour)
+		}
 	})
 }
 

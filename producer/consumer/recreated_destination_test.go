@@ -33,7 +33,7 @@ func TestDeadLettersOutliveATopicWithMorePartitions(t *testing.T) {
 	}
 }
 
-func TestRestartedWorkerUsesTheNewPartitionCount(t *testing.T) {
+func TestTransformOutlivesATopicWithMorePartitions(t *testing.T) {
 	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 		v.send(0, keys(8, 8)...)
 		v.close()
@@ -46,12 +46,25 @@ func TestRestartedWorkerUsesTheNewPartitionCount(t *testing.T) {
 			shrinkOnce()
 			return err
 		}
-		c, p := consumer.Consumer{Topic: "in", Name: "c"}, v.newProducer()
-		if err := c.Transact(t.Context(), p, handle); !errors.Is(err, producer.CodeUnknownPartition) {
-			t.Fatalf("the first run: got %v, want unknown-partition", err)
-		}
-
-		v.must(c.Transact(t.Context(), p, handle))
+		c := consumer.Consumer{Topic: "in", Name: "c"}
+		v.must(c.Transact(t.Context(), v.newProducer(), handle))
 		v.wantRecords("out", 8)
+	})
+}
+
+func TestTransformStopsIfThePartitionIsStillMissing(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
+		v.send(0, keys(1, 1)...)
+		v.close()
+
+		calls := 0
+		c, p := consumer.Consumer{Topic: "in", Name: "c"}, v.newProducer()
+		err := c.Transact(t.Context(), p, func(_ context.Context, tx *producer.Tx, _ []producer.Stored) error {
+			calls++
+			return tx.Send(producer.Record{Topic: "out", Partition: new(2)})
+		})
+		if !errors.Is(err, producer.CodeUnknownPartition) || calls != 2 {
+			t.Errorf("got %v after %d calls, want unknown-partition after 2", err, calls)
+		}
 	})
 }

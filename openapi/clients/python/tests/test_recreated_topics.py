@@ -7,6 +7,7 @@ import httpx
 from test_calls import Case
 
 from oncelog._record import partition_of
+from oncelog._topics import Shape, _reconcile
 
 KEYS = [str(n) for n in range(12)]
 KEY_OF_LAST_PARTITION = next(key for key in KEYS if partition_of(key, 3) == 2)
@@ -32,6 +33,7 @@ class Gateway(httpx.HTTPTransport):
     """Describes topics without their creation time, and with `stale_count` partitions if that is set."""
 
     stale_count = None
+    restored_at = None
     lookups = 0
     refuses_writes = False
 
@@ -47,6 +49,8 @@ class Gateway(httpx.HTTPTransport):
         response.read()
         about = response.json()
         del about["createdAt"]
+        if self.restored_at:
+            about["restoredAt"] = self.restored_at
         return httpx.Response(200, json={**about, "partitions": self.stale_count or about["partitions"]})
 
 
@@ -95,22 +99,55 @@ class RecreatedTopicTest(Case):
         self.gateway.stale_count = 2
         self.now += 2
         self.assert_spread_over(3, log, topic)
-        self.now += 60  # no response is stale for this long
+        self.now += 3600
+        self.assert_spread_over(3, log, topic)
+
+        self.gateway.restored_at = "2026-01-02T03:04:05.678Z"  # a backup may be from before the topic grew
+        self.now += 2
         self.assert_spread_over(2, log, topic)
 
-    def test_count_recovers_from_a_stale_refusal(self):
+    def test_stale_refusal_does_not_move_keys(self):
         topic, log = self.topic(partitions=3), self.client(self.server.url, transport=self.gateway)
         self.assert_spread_over(3, log, topic)
 
-        self.gateway.stale_count, self.gateway.refuses_writes = 2, True
-        with self.assertCode("unknown-partition"):
-            send(log, topic, KEY_OF_LAST_PARTITION)
-        self.gateway.refuses_writes = False
-        self.assert_spread_over(2, log, topic)
+        self.gateway.stale_count = 2
+        for _ in range(2):
+            self.gateway.refuses_writes = True
+            with self.assertCode("unknown-partition"):
+                send(log, topic, KEY_OF_LAST_PARTITION)
+            self.gateway.refuses_writes = False
+            self.assert_spread_over(3, log, topic)
+            self.now += 3600
 
-        self.gateway.stale_count = None
-        self.now += 2
-        self.assert_spread_over(3, log, topic)
+    def test_missing_topic_keeps_a_recent_count(self):
+        known, missing = _reconcile(None, Shape(6, 1, 0, identity="a")), Shape(3, 1, 0, exists=False)
+        self.assertEqual(_reconcile(known, missing).partitions, 6)
+        self.now += 61
+        self.assertEqual(_reconcile(known, missing).partitions, 3)
+
+    def shrunk_destination(self):
+        """Returns a client, a closed topic with one record, and a topic that has fewer partitions than it knows."""
+        source, destination = self.topic("-in"), self.topic("-out", 3)
+        log = self.client(self.server.url)
+        append(log, source, KEY_OF_LAST_PARTITION)
+        append(log, destination, KEY_OF_LAST_PARTITION)
+        self.log.close_topic(source)
+
+        self.log.delete_topic(destination)
+        self.log.create_topic(destination, 2)
+        return log, source, destination
+
+    def test_transform_outlives_its_destination(self):
+        log, source, out = self.shrunk_destination()
+        log.transform(source, "c", lambda record, tx: tx.send(out, "result", key=record.key))
+        self.log.close_topic(out)
+        self.assertEqual(self.values(out), ["result"])
+
+    def test_worker_outlives_its_dead_letter_topic(self):
+        log, source, dead = self.shrunk_destination()
+        log.work(source, "c", lambda _: 1 / 0, dead_letter_topic=dead, max_attempts=1)
+        self.log.close_topic(dead)
+        self.assertEqual(self.values(dead), [1])
 
     def test_wrong_partition_number_keeps_the_count(self):
         topic, log = self.topic(partitions=3), self.client(self.server.url, transport=self.gateway)

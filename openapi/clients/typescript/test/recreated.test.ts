@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { type Ack, Client } from "oncelog";
 import { harness, quiet, stopClock, until, upTo } from "./harness.js";
 
-const { server, client, topic } = harness();
+const { server, client, topic, values } = harness();
 
 const keys = upTo(12).map(String);
 const sendKeys = (log: Client, name: string) => Promise.all(keys.map(async (key) => (await log.send(name, 1, { key })).partition));
@@ -14,17 +14,19 @@ const expected = (name: string) => sendKeys(client(), name);
 
 /** Describes topics without their creation time, and with `staleCount` partitions if that is set. */
 function gateway() {
-  const state = { staleCount: 0, lookups: 0, refusesWrites: false };
+  const state = { staleCount: 0, lookups: 0, refusesWrites: false, isMissing: false, restoredAt: undefined as string | undefined };
   const viaGateway: typeof fetch = async (url, init) => {
     if (state.refusesWrites && init?.method === "POST") {
       return Response.json({ code: "unknown-partition", detail: "none", outcome: "not-applied", retryable: false }, { status: 404 });
     }
 
     const response = await fetch(url, init);
+    if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), autoCreateTopics: 2 });
     if (init?.method !== "GET" || !/\/topics\/[^/]+$/.test(String(url))) return response;
     const about = (await response.json()) as { partitions: number };
     state.lookups++;
-    return Response.json({ ...about, createdAt: undefined, partitions: state.staleCount || about.partitions });
+    if (state.isMissing) return Response.json({ code: "unknown-topic", detail: "none", outcome: "not-applied", retryable: false }, { status: 404 });
+    return Response.json({ ...about, createdAt: undefined, restoredAt: state.restoredAt, partitions: state.staleCount || about.partitions });
   };
   return Object.assign(state, { log: new Client(server.url, { ...quiet, fetch: viaGateway }) });
 }
@@ -61,40 +63,61 @@ test("a write to a deleted topic drops its count", async () => {
   assert.deepEqual(await sendKeys(log, name), await expected(name));
 });
 
-test("the count recovers from a stale refusal, and a stale response does not lower it again", async (t) => {
-  const [clock, through, name] = [stopClock(t), gateway(), await topic("stale", [], { partitions: 3 })];
-  const { log } = through;
-  const highestUsed = async () => Math.max(...(await sendKeys(log, name)));
-  async function refresh(staleCount: number): Promise<void> {
-    const before = through.lookups;
-    through.staleCount = staleCount;
-    clock.now += 2_000;
-    await log.send(name, 1, { partition: 0 });
-    await until(() => through.lookups > before);
-  }
-  assert.equal(await highestUsed(), 2);
+for (const [report, lag, highestLater] of [["fewer partitions", { staleCount: 2 }, 2], ["no topic", { isMissing: true }, 1]] as const) {
+  test(`keys do not move if a gateway refuses a partition, and then reports ${report}`, async (t) => {
+    const [clock, through, name] = [stopClock(t), gateway(), await topic(`stale-${highestLater}`, [], { partitions: 3 })];
+    async function highestUsedAfterRefusal(): Promise<number> {
+      through.refusesWrites = true;
+      await assert.rejects(through.log.append(name, 1, { partition: 0 }), { code: "unknown-partition" });
+      through.refusesWrites = false;
+      return Math.max(...(await sendKeys(through.log, name)));
+    }
+    await sendKeys(through.log, name);
 
-  Object.assign(through, { staleCount: 2, refusesWrites: true });
-  await assert.rejects(log.send(name, 1, { partition: 2 }), { code: "unknown-partition" });
-  through.refusesWrites = false;
-  assert.equal(await highestUsed(), 1);
+    Object.assign(through, lag);
+    assert.equal(await highestUsedAfterRefusal(), 2);
+    clock.now += 61_000; // a topic that is still missing now has been deleted
+    assert.equal(await highestUsedAfterRefusal(), highestLater);
+  });
+}
 
-  await refresh(1);
-  assert.equal(await highestUsed(), 1);
-  await refresh(0);
-  assert.equal(await highestUsed(), 2);
-});
-
-test("a refresh believes a lower count that cannot be stale", async (t) => {
+test("a refresh believes a lower count only if the topic has been replaced, as by a restore", async (t) => {
   const [clock, through, name] = [stopClock(t), gateway(), await topic("refreshed", [], { partitions: 3 })];
+  async function highestUsedAfterRefresh(): Promise<number> {
+    const before = through.lookups;
+    clock.now += 301_000;
+    await through.log.send(name, 1, { partition: 0 });
+    await until(() => through.lookups > before);
+    await through.log.send(name, 1, { partition: 0 }); // gives the client time to read the response
+    return Math.max(...(await sendKeys(through.log, name)));
+  }
   await sendKeys(through.log, name);
 
   through.staleCount = 2;
-  clock.now += 301_000;
-  await through.log.send(name, 1);
-  await until(() => through.lookups === 2);
-  assert.equal(Math.max(...(await sendKeys(through.log, name))), 1);
+  assert.equal(await highestUsedAfterRefresh(), 2);
+  through.restoredAt = "2026-01-02T03:04:05.678Z";
+  assert.equal(await highestUsedAfterRefresh(), 1);
 });
+
+const workers: Record<string, (log: Client, source: string, out: string, key: string) => Promise<unknown>> = {
+  results: (log, source, out, key) => log.transform(source, "c", (_, tx) => tx.send(out, 1, { key })),
+  letters: (log, source, out) => log.work(source, "c", () => Promise.reject(new Error("no")), { deadLetterTopic: out, maxAttempts: 1 }),
+};
+
+for (const [kind, run] of Object.entries(workers)) {
+  test(`a worker outlives the topic for its ${kind}`, async () => {
+    const [log, source, out] = [client(), await topic(`${kind}-in`), await topic(`${kind}-out`, [], { partitions: 3 })];
+    const key = String((await sendKeys(log, out)).indexOf(2));
+    await log.append(source, 1, { key });
+    await log.closeTopic(source);
+
+    await client().deleteTopic(out);
+    await topic(out, [], { partitions: 2 });
+    await run(log, source, out, key);
+    await log.closeTopic(out);
+    assert.deepEqual(await values(out), [1]);
+  });
+}
 
 test("a wrong partition number keeps the count", async () => {
   const [through, name] = [gateway(), await topic("wrong", [], { partitions: 3 })];

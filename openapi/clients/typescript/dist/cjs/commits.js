@@ -88,7 +88,13 @@ class Commits {
             for (const record of records)
                 record.home = lease.partition;
         const [records, commits] = [parts.flatMap((part) => part.records), parts.map((part) => this.#describe(part))];
-        const answer = await this.#insist((signal) => this.#timed(() => this.#of.writer.transact(records, { deadline: Infinity, commits, signal })));
+        const send = () => this.#insist((signal) => this.#timed(() => this.#of.writer.transact(records, { deadline: Infinity, commits, signal })));
+        const answer = await send().catch((error) => {
+            // A topic may have been created again with fewer partitions. The second attempt uses the new count.
+            if (error instanceof errors_js_1.OncelogError && error.code === "unknown-partition" && error.outcome === "not-applied")
+                return send();
+            throw error;
+        });
         if ((0, errors_js_1.isTooLargeAfterLoss)(answer) && (await this.#isUncommitted(parts)))
             throw Object.assign(answer, { outcome: "not-applied" });
         // A gateway remembers only a consumer's last transactions. This is its response to a retry of an older one, which a proxy

@@ -6,8 +6,6 @@ export interface Shape {
     closedAt?: string;
     /** The server is a gateway. */
     inKafka: boolean;
-    /** Tells the topic from a later one with the same name. Kafka has none. */
-    createdAt?: string | undefined;
 }
 interface LookupOptions {
     signal?: AbortSignal | undefined;
