@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -28,6 +29,25 @@ func TestRestoreAsksForTokensUnlessTheirFileIsElsewhere(t *testing.T) {
 	} {
 		env := []string{"ONCELOG_ACCESS_FILE=" + accessFile}
 		said := wantExitWithEnv(t, env, exitOK, "restored to", "restore", backup, t.TempDir())
+		namesMissingFile := strings.Contains(said, tokens+".missing, which does not exist")
+		if (namesMissingFile || strings.Contains(said, "copy its access.json")) != wantReminder {
+			t.Errorf("with %s, restore said %q, want a reminder of the tokens: %t", env, said, wantReminder)
+		}
+	}
+}
+
+// A server with ONCELOG_ACCESS_FILE keeps no tokens in its bucket, even if the file has the usual name and place.
+func TestRestoreFromABucketAsksForTokensThatItLacks(t *testing.T) {
+	t.Parallel()
+	s3 := newStoreInMockS3(t)
+	old := t.TempDir()
+	for _, name := range []string{"oncelog.db", "access.json"} {
+		must(t, os.WriteFile(filepath.Join(old, name), nil, 0o600))
+	}
+
+	for accessFile, wantReminder := range map[string]bool{filepath.Join(old, "access.json"): true, "": false} {
+		env := []string{"ONCELOG_ACCESS_FILE=" + accessFile}
+		said := wantExitWithEnv(t, env, exitOK, "restored to", s3.withBucketFlags("restore", mockBucket, t.TempDir())...)
 		if strings.Contains(said, "copy its access.json") != wantReminder {
 			t.Errorf("with %s, restore said %q, want a reminder of the tokens: %t", env, said, wantReminder)
 		}
