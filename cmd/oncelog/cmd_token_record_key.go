@@ -65,15 +65,17 @@ func isGrantForSubjects(g *access.Grant) bool { return strings.HasPrefix(g.Name,
 // all grants with a record key. See [access.Caller.MayUseRecordKeys] for the server's rule.
 func bypassesRecordKey(lax, strict *access.Grant, checked []*access.Grant) bool {
 	// A service is meant to write any key. But a named grant that accepts all users turns each of them into that service.
+	// Other signing keys do not set a service apart, because they may be the users' next ones.
 	isService := !isGrantForSubjects(lax)
-	if isService && !acceptsAllSubjectsOf(lax.JWT, strict.JWT) {
+	if isService && !acceptsAllClaimsOf(lax.JWT, strict.JWT) {
 		return false
 	}
 
 	// The server checks a subject's keys under the prefixes of each grant with a record key that accepts its JWT too.
+	// That ends when such a grant expires.
 	var guarded []string
 	for _, g := range checked {
-		if !isService && acceptsAllSubjectsOf(g.JWT, lax.JWT) {
+		if !isService && acceptsAllSubjectsOf(g.JWT, lax.JWT) && lastsAsLongAs(g, lax) {
 			guarded = append(guarded, prefixesOrAll(g)...)
 		}
 	}
@@ -93,14 +95,24 @@ func bypassesRecordKey(lax, strict *access.Grant, checked []*access.Grant) bool 
 	return false
 }
 
-// acceptsAllSubjectsOf reports whether wide is sure to accept each JWT with a subject that narrow accepts.
-func acceptsAllSubjectsOf(wide, narrow *access.JWT) bool {
+// lastsAsLongAs reports whether g is valid until other expires.
+func lastsAsLongAs(g, other *access.Grant) bool {
+	return g.ExpiresAt.IsZero() || !other.ExpiresAt.IsZero() && !g.ExpiresAt.Before(other.ExpiresAt)
+}
+
+// acceptsAllClaimsOf is like acceptsAllSubjectsOf, but ignores which keys may sign the JWTs.
+func acceptsAllClaimsOf(wide, narrow *access.JWT) bool {
 	if wide.Issuer != narrow.Issuer || wide.Audience != narrow.Audience {
 		return false
 	}
 
 	isFurtherCondition := func(c string) bool { return c != "sub=*" && !slices.Contains(narrow.Require, c) }
-	if slices.ContainsFunc(wide.Require, isFurtherCondition) {
+	return !slices.ContainsFunc(wide.Require, isFurtherCondition)
+}
+
+// acceptsAllSubjectsOf reports whether wide is sure to accept each JWT with a subject that narrow accepts.
+func acceptsAllSubjectsOf(wide, narrow *access.JWT) bool {
+	if !acceptsAllClaimsOf(wide, narrow) {
 		return false
 	}
 
