@@ -12,14 +12,15 @@ import (
 )
 
 // rejectMissingFlagValues returns an error if a flag that needs a value is the last word, or is followed by another
-// flag of the command. That is what remains of "--name $NAME" if the variable is not set.
+// flag of the command or by the "--" that ends the flags. That is what remains of "--name $NAME" if the variable is not
+// set.
 //
 // The parser accepts values that begin with a hyphen, as in --from -5. It would therefore take the next flag for the
 // value, so that "--name $NAME --topic-prefix=shop." created a token for all topics. At the end of the line, it would
 // use the text "EOL".
 func rejectMissingFlagValues(app *kong.Node, args []string) error {
 	command, words := splitCommandLine(app, args)
-	for _, w := range words {
+	for i, w := range words {
 		// The parser reports unknown flags.
 		needsNextWord := w.raw[0] == w.flag && flagTakesValue(command, w.flag) && isFlagOf(command, w.flag)
 		if !needsNextWord {
@@ -32,19 +33,40 @@ func rejectMissingFlagValues(app *kong.Node, args []string) error {
 		if isFlagOf(command, w.value) {
 			return newFlagAsValueError(command, w)
 		}
+
+		// "--" is a natural separator, so scripts may rely on "produce -k -- TOPIC".
+		long := longFlagName(command, w.flag)
+		if w.value == "--" && long != "--key-separator" && mayFollowEndOfFlags(command, words[i+1:]) {
+			return fmt.Errorf("%s needs a value, but is followed by --, which ends the flags; "+
+				"if you mean that as its value, write %s=--", w.flag, long)
+		}
 	}
 	return nil
 }
 
-func newFlagAsValueError(command *kong.Node, w commandLineArg) error {
-	long := w.flag
-	if short, _ := lastShortFlag(command, w.flag); short != nil {
-		long = "--" + short.Name
+// mayFollowEndOfFlags reports whether a script could have put "--" before rest to mark it as positional arguments.
+// If not, as in "consume t --contains -- --follow", the "--" can only be meant as a value.
+func mayFollowEndOfFlags(command *kong.Node, rest []commandLineArg) bool {
+	if len(rest) == 0 { // what remains of -- "$@" if the list is empty
+		return slices.ContainsFunc(command.Positional, func(p *kong.Positional) bool { return p.IsCumulative() })
 	}
 
+	next := rest[0].raw[0]
+	return next != "--" && !isFlagOf(command, next)
+}
+
+// longFlagName returns the long form of a flag, or of the last one in a word of short flags.
+func longFlagName(command *kong.Node, flag string) string {
+	if short, _ := lastShortFlag(command, flag); short != nil {
+		return "--" + short.Name
+	}
+	return flag
+}
+
+func newFlagAsValueError(command *kong.Node, w commandLineArg) error {
 	next, _, _ := strings.Cut(w.value, "=") // the next flag's value may be a secret
 	return fmt.Errorf("%s needs a value, but is followed by the flag %s; if you mean that as its value, write %s=VALUE",
-		w.flag, next, long)
+		w.flag, next, longFlagName(command, w.flag))
 }
 
 // isFlagOf reports whether a word is one of a command's flags, with or without a value.

@@ -37,6 +37,12 @@ func TestFlagWithoutItsValueIsRefused(t *testing.T) {
 		"produce t --name --as-text":                             "--name needs a value",
 		"consumers --token-file --output=json":                   "--token-file needs a value",
 
+		// The end of the flags.
+		"topic erase --key -- t":  "write --key=--",
+		"topic erase --key -- -t": "write --key=--",
+		"consume --consumer -- t": "--consumer needs a value",
+		"consume -n -- t":         "-n needs a value",
+
 		// The flags of earlier releases.
 		"consume t --consumer --exit":    "--consumer needs a value",
 		"produce --name --topic t":       "--name needs a value",
@@ -81,6 +87,12 @@ func TestValuesMayBeginWithAHyphen(t *testing.T) {
 		"consume t --consumer EOL":                 "EOL",
 		"consume t -k -":                           "-",
 		"consume t -k --":                          "--",
+		"consume -fk -- t":                         "--",
+		"produce --key-separator -- t":             "--",
+		"consume t --consumer --":                  "--",
+		"consume --consumer -- -- t":               "--",
+		"consume t --consumer -- -k :":             ":",
+		"consume --consumer=-- t":                  "--",
 		"consume t -fk ->":                         "->",
 		"consume t -k-f":                           "-f",
 		"consume t -k=":                            "=",
