@@ -1,6 +1,7 @@
 package produce
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,7 +59,7 @@ func produceBehindProxy(
 	}))
 	defer front.Close()
 
-	c.Topic, c.Input, c.GiveUpAfter, c.URL = "t", "lines", time.Minute, front.URL
+	c.Topic, c.Input, c.GiveUpAfter, c.URL = "t", "lines", cmp.Or(c.GiveUpAfter, time.Minute), front.URL
 	client, err := c.NewClient()
 	if err != nil {
 		t.Fatal(err)
@@ -165,5 +166,36 @@ func TestProduceStopsWhenTheJWTInItsEnvironmentExpires(t *testing.T) {
 	isRefused := errors.Is(err, producer.CodeUnauthenticated) && !errors.Is(err, producer.CodeDeliveryTimeout)
 	if !isRefused || !strings.Contains(cli.FormatError(err), "--token-file") {
 		t.Errorf("got %v and the output %q, want an immediate error that names --token-file", err, output)
+	}
+}
+
+func TestProduceSaysIfAQuotaMadeItGiveUp(t *testing.T) {
+	t.Parallel()
+	for _, keys := range []string{"", "each:digest"} {
+		for code, status := range map[producer.Code]int{
+			producer.CodeRateLimited: http.StatusTooManyRequests,
+			"unavailable":            http.StatusServiceUnavailable,
+		} {
+			t.Run(keys+" "+string(code), func(t *testing.T) {
+				t.Parallel()
+				c := Cmd{Partition: new(0), IdempotencyKeyFrom: keys, GiveUpAfter: 2 * time.Second}
+				output, err := produceBehindProxy(t, c, "1\n", func(w http.ResponseWriter, r *http.Request, _ string) bool {
+					isAppend := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/topics/")
+					if isAppend {
+						writeProblem(w, status, code, true)
+					}
+					return isAppend
+				})
+				if err == nil {
+					t.Fatalf("got no error and the output %q, want the command to give up", output)
+				}
+
+				const advice = "a quota delayed the records for more than 2s, so use a longer --give-up-after"
+				got, want := cli.FormatError(err), code == producer.CodeRateLimited
+				if strings.Contains(got, advice) != want {
+					t.Errorf("got %q, want it to blame a quota: %t", got, want)
+				}
+			})
+		}
 	}
 }
