@@ -35,8 +35,8 @@ func (l *refusedOriginLog) warn(r *http.Request) {
 	}
 
 	l.logger.WarnContext(r.Context(),
-		"a web page cannot use this server, because its origin is not allowed; "+
-			"if the page is yours, add its origin with --cors-origin",
+		"a request came from a web page whose origin is not allowed; "+
+			"if the page is yours, and no proxy adds the CORS headers, add its origin with --cors-origin",
 		slog.String("origin", origin), slog.String("remote", r.RemoteAddr))
 }
 

@@ -38,6 +38,23 @@ func detachFromOuterRouter(r *http.Request, outer *chi.Context) *http.Request {
 	return r
 }
 
+// isMountPointWithoutSlash reports whether a request is for "/log" after Mount("/log", server). The status page cannot
+// be served there, because its links are relative.
+func isMountPointWithoutSlash(r *http.Request, outer *chi.Context) bool {
+	return outer.RoutePath == "/" && r.URL.Path != "" && !strings.HasSuffix(r.URL.Path, "/")
+}
+
+// redirectToTrailingSlash sends a relative location, which is also right behind a proxy that has removed a prefix.
+func redirectToTrailingSlash(w http.ResponseWriter, r *http.Request) {
+	location := "./" + path.Base(r.URL.EscapedPath()) + "/"
+	if r.URL.RawQuery != "" {
+		location += "?" + r.URL.RawQuery
+	}
+
+	w.Header().Set("Location", location)
+	w.WriteHeader(http.StatusTemporaryRedirect)
+}
+
 // findMountPrefix returns the part of a URL's path that an outer router has consumed. chi's Mount leaves that part in
 // the URL, and passes the rest on as routePath. The result is empty if the host has already removed the prefix.
 func findMountPrefix(u *url.URL, routePath string) string {

@@ -57,6 +57,17 @@ func TestMountedServerKeepsThePrefixInResponses(t *testing.T) {
 	e.get("/topics/u", "X-Forwarded-Prefix: /proxy/log").wantBodyContains(`"instance":"/proxy/log/topics/u"`)
 }
 
+func TestMountPointRedirectsToTheStatusPage(t *testing.T) {
+	t.Parallel()
+	outer := chi.NewRouter()
+	outer.Mount("/api/log", newEnv(t).server)
+
+	response := httptest.NewRecorder()
+	outer.ServeHTTP(response, httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost/api/log?a=1", nil))
+	expectEqual(t, http.StatusTemporaryRedirect, response.Code)
+	expectEqual(t, "./log/?a=1", response.Header().Get("Location"))
+}
+
 // behind returns a copy of e whose requests go to the given prefix of a host program's router.
 func (e *env) behind(router http.Handler, prefix string) *env {
 	host := httptest.NewServer(router)
