@@ -48,22 +48,28 @@ type kafkaClients struct {
 func (c *kafkaClients) open(options []kgo.Opt) (err error) {
 	c.seeds.Store(new([]string))
 	options = append(slices.Clone(options), kgo.WithHooks(c))
-	newClient := func() (*kgo.Client, error) {
-		if seeds := *c.seeds.Load(); len(seeds) > 0 {
-			return kgo.NewClient(append(slices.Clone(options), kgo.SeedBrokers(seeds...))...)
-		}
-		return kgo.NewClient(options...)
-	}
+	newClient := func() (*kgo.Client, error) { return c.newClient(options) }
 
 	for pool, size := range c.poolSizes() {
 		pool.maxClients, pool.newClient = size, newClient
 	}
+
+	patient := append(slices.Clone(options), kgo.RequestTimeoutOverhead(sharedResponseTimeout))
+	c.sharedProduce.newClient = func() (*kgo.Client, error) { return c.newClient(patient) }
+
 	for _, client := range []**kgo.Client{&c.admin, &c.poll, &c.vote} {
 		if *client, err = newClient(); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (c *kafkaClients) newClient(options []kgo.Opt) (*kgo.Client, error) {
+	if seeds := *c.seeds.Load(); len(seeds) > 0 {
+		options = append(slices.Clone(options), kgo.SeedBrokers(seeds...))
+	}
+	return kgo.NewClient(options...)
 }
 
 func (c *kafkaClients) poolSizes() map[*clientPool]int {

@@ -195,9 +195,20 @@ func (s *Store) AwaitConfigReplaced(ctx context.Context, topic, config, outdated
 // HoldSharedRequests keeps the Produce requests that batches can share open until release is called. No append may be
 // running when it is called.
 func (s *Store) HoldSharedRequests() (release func()) {
+	s.sharingPauses.mu.Lock()
+	defer s.sharingPauses.mu.Unlock()
+	clear(s.sharingPauses.byReplicas) // on a busy machine, any earlier request may have timed out
+
 	released := make(chan struct{})
 	s.sharedProduces.yield = func() { <-released }
 	return sync.OnceFunc(func() { close(released) })
+}
+
+// HasPausedSharing reports whether a shared Produce request has timed out during the last minute.
+func (s *Store) HasPausedSharing() bool {
+	s.sharingPauses.mu.Lock()
+	defer s.sharingPauses.mu.Unlock()
+	return len(s.sharingPauses.byReplicas) > 0
 }
 
 // HeldBatches returns the number of batches in the open Produce requests.

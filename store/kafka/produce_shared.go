@@ -26,6 +26,14 @@ const (
 	// sharedReplicaWaitMillis is how long a lagging partition can delay the other batches of its request. It is well
 	// below tentativeAppendTimeout, after which their outcomes would be reported as unknown.
 	sharedReplicaWaitMillis = 250
+	// sharedResponseTimeout is as long as a request of its own waits for a silent broker: kgo adds ten seconds to the
+	// request's timeout. If the connection broke sooner, a batch that was stored late would be retried, and be reported
+	// as a duplicate.
+	sharedResponseTimeout = 10*time.Second + replicaWaitMillis*time.Millisecond
+
+	// maxJoinTime ends the yielding for further batches. On a busy machine, each yield can take milliseconds, and bring
+	// just one more.
+	maxJoinTime = 20 * time.Millisecond
 )
 
 // mayShareRequest reports whether the next attempt to store the batch may share its Produce request.
@@ -34,7 +42,7 @@ func (p *pendingAppend) mayShareRequest(t *topicMetadata) bool {
 	case p.kafkaProducer == noProducer:
 		return false // it cannot be retried, so a broken connection would leave the outcomes of many appends unknown
 	case p.mayBeStored:
-		return false // the previous attempt may have failed because it was shared, or may have held up the others
+		return false // sharing may be the reason why the previous attempt has failed
 	case t.syncsEachBatch:
 		return false // a broker writes the batches of a request in turn, so each would wait for the syncs of all
 	}
@@ -48,8 +56,12 @@ func (l partitionLeader) produceShared(ctx context.Context, batch []byte) produc
 		return produceResult{err: err}
 	}
 
-	began := time.Now()
-	r, isFirst := l.sharedProduces.join(l.replicaSet(), l.partition.Number, batch)
+	began, replicas := time.Now(), l.replicaSet()
+	if l.sharingPauses.isPaused(replicas) {
+		return l.produceAlone(ctx, batch)
+	}
+
+	r, isFirst := l.sharedProduces.join(replicas, l.partition.Number, batch)
 	if isFirst {
 		l.sharedProduces.closeWhenNoMoreJoin(r)
 		if len(r.batches) == 1 {
@@ -62,14 +74,20 @@ func (l partitionLeader) produceShared(ctx context.Context, batch []byte) produc
 		return produceResult{err: err}
 	}
 
-	// For a duplicate, the caller's ordinary retry gives the right result. That retry also checks that Kafka still
-	// knows the producer, without which it would store the batch again.
 	result := r.results[l.partition.Number]
-	isNew := result.logAppendTime < 0
-	if result.awaitsReplicas && isNew && !l.expiry.current().isImminent(began) {
-		return l.awaitReplicas(ctx, batch, result)
+	if !result.awaitsReplicas {
+		return result
 	}
-	return result
+	l.sharingPauses.begin(replicas)
+
+	// A duplicate has a logAppendTime, and so does every batch of a topic with the brokers' timestamps. For those, the
+	// caller's ordinary retry gives the right result. That retry also checks that Kafka still knows the producer, without
+	// which it would store the batch again.
+	isKnownToBeNew := result.logAppendTime < 0
+	if !isKnownToBeNew || l.expiry.current().isImminent(began) {
+		return result
+	}
+	return l.resendToAwaitReplicas(ctx, batch, result)
 }
 
 func (l partitionLeader) sendShared(ctx context.Context, r *sharedProduceRequest) {
@@ -80,10 +98,10 @@ func (l partitionLeader) sendShared(ctx context.Context, r *sharedProduceRequest
 	r.results = l.sendProduce(ctx, broker, l.newProduceRequest(r.batches, sharedReplicaWaitMillis))
 }
 
-// awaitReplicas goes on waiting for a new batch that was not yet replicated when its shared request timed out. It sends
-// the batch again, to which the leader responds when the original is replicated. Kafka calls that a duplicate, but the
-// client has sent the batch only once, and must not be told so.
-func (l partitionLeader) awaitReplicas(ctx context.Context, batch []byte, first produceResult) produceResult {
+// resendToAwaitReplicas goes on waiting for a new batch that was not yet replicated when its shared request timed out.
+// It sends the batch again, to which the leader responds when the original is replicated. Kafka calls that a duplicate,
+// but the client has sent the batch only once, and must not be told so.
+func (l partitionLeader) resendToAwaitReplicas(ctx context.Context, batch []byte, first produceResult) produceResult {
 	// A batch with a request of its own would also wait on after its caller has disconnected.
 	ctx, cancel := keepOnlyDeadline(ctx)
 	defer cancel()
@@ -165,17 +183,22 @@ func (o *openProduceRequests) join(
 // closeWhenNoMoreJoin lets the goroutines that are ready to run add their batches, such as those of the same
 // POST /appends. It returns when the request is closed.
 func (o *openProduceRequests) closeWhenNoMoreJoin(r *sharedProduceRequest) {
+	deadline := time.Now().Add(maxJoinTime)
 	for batches, isOpen := 1, true; isOpen; {
 		o.yield()
-		batches, isOpen = o.closeUnlessGrown(r, batches)
+		batches, isOpen = o.closeUnlessGrown(r, batches, deadline)
 	}
 }
 
-func (o *openProduceRequests) closeUnlessGrown(r *sharedProduceRequest, before int) (batches int, isOpen bool) {
+// closeUnlessGrown leaves r open only if it has more batches than before, and the deadline has not passed.
+func (o *openProduceRequests) closeUnlessGrown(
+	r *sharedProduceRequest, before int, deadline time.Time,
+) (batches int, isOpen bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 
-	if o.byReplicas[r.replicas] == r && len(r.batches) == before {
+	isComplete := len(r.batches) == before || time.Now().After(deadline)
+	if o.byReplicas[r.replicas] == r && isComplete {
 		delete(o.byReplicas, r.replicas)
 	}
 	return len(r.batches), o.byReplicas[r.replicas] == r

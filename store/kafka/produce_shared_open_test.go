@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -87,6 +89,22 @@ func TestEachBatchIsInExactlyOneClosedRequest(t *testing.T) {
 		t.Errorf("the batches %v were sent, and %d requests are open; want each of %d once, and none",
 			got, len(open.byReplicas), batches)
 	}
+}
+
+func TestRequestIsClosedInTimeAlthoughBatchesKeepJoining(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var open openProduceRequests
+		r, _ := open.join(replicaSetKey{}, 0, []byte("a"))
+		open.yield = func() {
+			time.Sleep(15 * time.Millisecond)
+			open.join(replicaSetKey{}, len(r.batches), []byte("b"))
+		}
+
+		open.closeWhenNoMoreJoin(r)
+		if got := len(r.batches); got != 3 {
+			t.Errorf("the request was closed with %d batches, want 3", got)
+		}
+	})
 }
 
 func TestWhichAppendsMayShareARequest(t *testing.T) {

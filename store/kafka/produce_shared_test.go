@@ -182,6 +182,9 @@ func TestBatchThatOutlastsItsSharedRequestIsADuplicateOnlyIfItWasSentTwice(t *te
 	g.editResults(timeOutSharedResults)
 
 	g.wantNew(1, g.sendTogether(g.keyed(0, "a", "a"), g.sequenced(1, 1))...)
+	if !g.HasPausedSharing() {
+		t.Error("sharing goes on after a timeout, want a pause")
+	}
 
 	outcomes := g.sendTogether(g.keyed(0, "a", "a"), g.sequenced(1, 2))
 	if got := <-outcomes[0]; got.err != nil || !got.ack.Duplicate {
