@@ -61,15 +61,14 @@ func (w *world) sendThroughStalls(rng random) {
 	for step := range 30 {
 		w.sendToEachPartition(p, rng)
 
-		switch {
-		case step < 3: // the producer finds out that the server is near
+		isWarmingUp := step < 3 // the producer finds out that the server is near
+		switch event := rng.IntN(10); {
+		case isWarmingUp || event == 0:
 			w.flushInTime(p)
-		case rng.percent(20):
+		case event <= 2:
 			w.inject(fault{kind: stall, place: atDisk}, rng.upTo(300*time.Millisecond))
-		case rng.percent(10):
+		case event == 3:
 			w.inject(fault{kind: lostResponses, place: atProducer, percent: 30, symptom: reset}, 10*time.Millisecond)
-		case rng.percent(10):
-			w.flushInTime(p)
 		}
 		time.Sleep(rng.upTo(30 * time.Millisecond))
 	}

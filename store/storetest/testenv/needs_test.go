@@ -22,7 +22,7 @@ func (r *recordedTest) end(outcome string) {
 	runtime.Goexit()
 }
 
-func outcomeOf(t *testing.T, test func(testing.TB)) string {
+func outcomeOf(t *testing.T, test func(*recordedTest)) string {
 	t.Helper()
 	r := &recordedTest{TB: t, outcome: "ran"}
 	var running sync.WaitGroup
@@ -34,11 +34,11 @@ func outcomeOf(t *testing.T, test func(testing.TB)) string {
 func TestUnmetNeedSkipsATestButFailsItInCI(t *testing.T) {
 	for name, c := range map[string]struct {
 		variable string
-		test     func(testing.TB)
+		test     func(*recordedTest)
 	}{
-		"missing program": {requireProgramsEnvVar, func(tb testing.TB) { NeedPrograms(tb, "go", "no-such-program") }},
-		"old program":     {requireProgramsEnvVar, func(tb testing.TB) { NeedVersion(tb, "Go 9", "go", "-no-such-flag") }},
-		"refused mount":   {requireMountsEnvVar, func(tb testing.TB) { NeedMount(tb, errors.New("not permitted")) }},
+		"missing program": {requireProgramsEnvVar, func(r *recordedTest) { NeedPrograms(r, "go", "no-such-program") }},
+		"old program":     {requireProgramsEnvVar, func(r *recordedTest) { NeedVersion(r, "Go 9", "go", "-no-such-flag") }},
+		"refused mount":   {requireMountsEnvVar, func(r *recordedTest) { NeedMount(r, errors.New("not permitted")) }},
 	} {
 		for value, want := range map[string]string{"": "skipped", "1": "failed"} {
 			t.Setenv(c.variable, value)
@@ -50,10 +50,10 @@ func TestUnmetNeedSkipsATestButFailsItInCI(t *testing.T) {
 }
 
 func TestMetNeedsLetATestRun(t *testing.T) {
-	got := outcomeOf(t, func(tb testing.TB) {
-		NeedPrograms(tb, "go")
-		NeedVersion(tb, "Go", "go", "version")
-		NeedMount(tb, nil)
+	got := outcomeOf(t, func(r *recordedTest) {
+		NeedPrograms(r, "go")
+		NeedVersion(r, "Go", "go", "version")
+		NeedMount(r, nil)
 	})
 
 	if got != "ran" {

@@ -18,7 +18,7 @@ func TestSlowTestRunsOnlyOnRequest(t *testing.T) {
 		setFlag(t, "test.run", c.run)
 		setFlag(t, "test.bench", c.bench)
 
-		if got := outcomeOf(t, Slow); got != c.want {
+		if got := outcomeOf(t, func(r *recordedTest) { Slow(r) }); got != c.want {
 			t.Errorf("%+v: the test has %s", c, got)
 		}
 	}

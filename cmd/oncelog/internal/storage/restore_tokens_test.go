@@ -13,7 +13,7 @@ import (
 func TestRestoreRemindsOfTokensInTheOldDirectory(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("ONCELOG_DATA", "emptied")
-	for _, file := range strings.Fields(`old/oncelog.db old/access.json old/tokens.json old/etc/access.json
+	for file := range strings.FieldsSeq(`old/oncelog.db old/access.json old/tokens.json old/etc/access.json
 		damaged/journal.1 damaged/access.json emptied/access.json secrets/access.json new/copied.json`) {
 		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		must(t, os.WriteFile(file, nil, 0o600))
