@@ -1,6 +1,8 @@
 package producer_test
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -196,5 +198,41 @@ func TestSlowCallbackDoesNotHoldUpOtherPartitionsOfItsRequest(t *testing.T) {
 		p.SendFunc(t.Context(), recTo(0, "x"), func(producer.Ack, error) { <-release })
 		synctest.Wait()
 		wantOffset(t, p.Send(t.Context(), recTo(1, "x")), 1, false)
+	})
+}
+
+func TestBatchDoesNotWaitForItsPredecessorIfAProxyBlocksTheRoute(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.combiningProducer(16, 0)
+		w.setFaultsByOp(map[string]fault{"combined": {status: http.StatusForbidden}})
+		p.wantStoredAt(2, p.sendToEach("refused when combined"))
+
+		w.delayResponses(50 * time.Millisecond)
+		if waited, _ := p.sendBehindABatchInFlight(func() {}); waited != 5*time.Millisecond {
+			t.Errorf("the batch waited %v for its request, want the linger time of 5ms", waited)
+		}
+	})
+}
+
+// Each partition's second batch waits until the first has left, which some never do.
+func TestCloseEndsCombinedRequestsThatWaitForTheUploadLimiter(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.combiningProducer(128, 0)
+		w.delayResponses(time.Hour)
+
+		futures := p.sendToEach(strings.Repeat("x", 9000))
+		time.Sleep(time.Second)
+		futures = append(futures, p.sendToEach("behind")...)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := p.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("Close = %v, want its deadline", err)
+		}
+		for i, f := range futures {
+			if _, err := f.Wait(t.Context()); !errors.Is(err, producer.CodeClosed) {
+				t.Fatalf("record %d got %v, want the code closed", i, err)
+			}
+		}
 	})
 }

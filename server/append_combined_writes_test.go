@@ -222,9 +222,14 @@ func TestRefusedSharedWriteUsesNoQuota(t *testing.T) {
 }
 
 // serveEngine returns a server for st, which is drained when the test ends.
-func serveEngine(t *testing.T, st store.Engine) *server.Server {
+func serveEngine(t *testing.T, st store.Engine, options ...serverOption) *server.Server {
 	t.Helper()
-	s, err := server.New(server.Options{})
+	var o server.Options
+	for _, change := range options {
+		change(&o)
+	}
+
+	s, err := server.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -363,4 +368,38 @@ func (s mixtureServer) counts() store.Counts {
 	}
 	counts.Nanos, counts.Times = 0, store.Durations{commits}
 	return counts
+}
+
+// The items must not keep the error of the shared write, which is about only one of them.
+func TestItemsOfARefusedWriteAreRetryableIfThereIsNoMemoryToRepeatThem(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		refuse, end := make(chan struct{}), make(chan struct{})
+		defer close(end)
+		st := &failingStore{Store: memory.Open(memory.Options{})}
+		st.append = func(ctx context.Context, _ store.Append) (store.Ack, error) {
+			if !store.IsTentative(ctx) {
+				<-end
+			}
+			<-refuse
+			return store.Ack{}, store.Errorf(store.CodeTopicClosed, "refused")
+		}
+
+		const maxBodies = 64 // each reserves 256 KiB, which is less than the goroutines of 32 items need
+		s := serveEngine(t, st, func(o *server.Options) { o.MaxBodyBytes, o.BodyMemory, o.MaxBodies = 1<<20, 16<<20, maxBodies })
+		responses := make(chan *httptest.ResponseRecorder)
+		go func() { responses <- serveJSON(s, "POST", "/appends", firstBatches(0, 32)) }()
+		synctest.Wait()
+
+		for range maxBodies {
+			go serveJSON(s, "POST", "/topics/t/partitions/0/batches", producerBatch(0, 0, 0))
+		}
+		synctest.Wait()
+		close(refuse)
+
+		got := decodeJSON[openapi.Problem](t, (<-responses).Body.String())
+		if got.Code != "overloaded" || got.Outcome != openapi.NotApplied || len(got.Errors) != 32 {
+			t.Errorf("got %+v, want overloaded, with 32 items that were not applied", got)
+		}
+	})
 }

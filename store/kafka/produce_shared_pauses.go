@@ -28,8 +28,7 @@ type sharingPause struct {
 func (p *sharingPauses) isPaused(replicas replicaSetKey) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	pause, ok := p.byReplicas[replicas]
-	return ok && time.Now().Before(pause.until)
+	return time.Now().Before(p.byReplicas[replicas].until)
 }
 
 // begin starts a pause, unless another request that was in flight at the same time has done so.
