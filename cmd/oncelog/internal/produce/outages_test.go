@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -66,8 +69,24 @@ func produceBehindProxy(
 	}
 	defer client.CloseIdleConnections()
 
-	err = c.Run(t.Context(), cli.NewStdio(strings.NewReader(lines), &output, &output), client)
+	err = c.Run(t.Context(), cli.NewStdio(fileWith(t, lines), &output, &output), client)
 	return output.String(), err
+}
+
+// fileWith returns an open file with the given text. Unlike other input, a file is always divided into the same batches.
+func fileWith(t *testing.T, text string) *os.File {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "input")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { file.Close() })
+	return file
 }
 
 // produceDuringOutage produces a line, and returns the command's output. The requests to one route get the response of
@@ -120,27 +139,30 @@ func TestProduceMentionsAQuotaOnce(t *testing.T) {
 }
 
 // A quota would admit the first parallel batches at once, and the next ones would time out while it pays for those.
-func TestProduceSendsInParallelOnlyOnceItKnowsTheSpeed(t *testing.T) {
+func TestProduceWithIdempotencyKeysBeginsWithASmallBacklog(t *testing.T) {
 	t.Parallel()
 	var lines strings.Builder
-	for i := range 1000 {
-		fmt.Fprintf(&lines, "{\"id\":%d}\n", 1000+i)
+	for i := range 2000 {
+		fmt.Fprintf(&lines, "{\"id\":%d,\"text\":%q}\n", i, strings.Repeat("x", 1000))
 	}
 
-	var appends atomic.Int32
-	c := Cmd{IdempotencyKeyFrom: "each:/id", KeyFrom: "body:/id", BatchBytes: new(cli.ByteSize(1100))}
+	var sent atomic.Int64
+	c := Cmd{IdempotencyKeyFrom: "each:/id", KeyFrom: "body:/id", BatchBytes: new(cli.ByteSize(400 << 10))}
 	output, _ := produceBehindProxy(t, c, lines.String(), func(w http.ResponseWriter, r *http.Request, _ string) bool {
 		if r.Method != http.MethodPost {
 			return false
 		}
-		appends.Add(1)
+		n, _ := io.Copy(io.Discard, r.Body)
+		sent.Add(n)
+
 		time.Sleep(50 * time.Millisecond) // a parallel request arrives meanwhile
 		writeProblem(w, http.StatusForbidden, producer.CodeForbidden, false)
 		return true
 	})
 
-	if n := appends.Load(); n != 1 {
-		t.Errorf("the import began with %d requests, want 1; it said %q", n, output)
+	const limit = initialBacklogBytes + 2000 // the backlog does not count line breaks
+	if n := sent.Load(); n == 0 || n > limit {
+		t.Errorf("the import began with %d bytes, want 1 to %d; it said %q", n, limit, output)
 	}
 }
 
