@@ -214,6 +214,29 @@ func TestBatchDoesNotWaitForItsPredecessorIfAProxyBlocksTheRoute(t *testing.T) {
 	})
 }
 
+// Large batches are never combined, so waiting would gain them nothing.
+func TestLargeBatchDoesNotWaitForItsPredecessor(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		const partitions = 16
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(partitions)})
+		transport := producer.WithTransport(combinetest.Transport{RoundTripper: w.network})
+		p := wideProducer{must[*producer.Producer](t)(producer.New("http://oncelog.test", transport)), w, partitions}
+		defer closeProducer(t, p.Producer)
+
+		large := strings.Repeat("x", 20<<10)
+		p.wantStoredAt(0, p.sendToEach(large))
+		w.delayResponses(50 * time.Millisecond)
+		p.sendToEach(large)
+		time.Sleep(time.Millisecond)
+
+		began := time.Now()
+		wantOffset(t, p.Send(t.Context(), recTo(0, large)), 2, false)
+		if took := time.Since(began); took > 60*time.Millisecond {
+			t.Errorf("the record took %v, want the linger time of 5ms and one round trip of 50ms", took)
+		}
+	})
+}
+
 // Each partition's second batch waits until the first has left, which some never do.
 func TestCloseEndsCombinedRequestsThatWaitForTheUploadLimiter(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {

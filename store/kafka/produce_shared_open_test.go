@@ -47,6 +47,17 @@ func TestSharedRequestIsLimitedInSize(t *testing.T) {
 	}
 }
 
+func TestClosingARequestLeavesItsSuccessorOpen(t *testing.T) {
+	open := openProduceRequests{yield: func() {}}
+	first, _ := open.join(replicaSetKey{}, 0, []byte("a"))
+	successor, _ := open.join(replicaSetKey{}, 0, []byte("same partition"))
+
+	open.closeWhenNoMoreJoin(first)
+	if r, _ := open.join(replicaSetKey{}, 1, []byte("b")); r != successor {
+		t.Error("a later batch began a third request, want it to join the second")
+	}
+}
+
 func TestEachBatchIsInExactlyOneClosedRequest(t *testing.T) {
 	const batches, partitions = 200, 8
 	joined := make(chan struct{})
