@@ -16,16 +16,23 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/combinetest"
 )
 
-// combiningProducer returns a producer with the default linger and batch size, whose responses are delayed by
-// roundTrip from the start. It has found out that POST /appends is reachable.
-func (w *world) combiningProducer(partitions int, roundTrip time.Duration, opts ...producer.Option) wideProducer {
+// unusedWideProducer returns a producer with the default linger and batch size, which has not sent anything yet.
+func (w *world) unusedWideProducer(partitions int, opts ...producer.Option) wideProducer {
 	w.t.Helper()
 	w.updateTopic(openapi.PutTopicRequest{Partitions: &partitions})
-	w.delayResponses(roundTrip)
 
 	transport := producer.WithTransport(combinetest.Transport{RoundTripper: w.network})
 	p := wideProducer{must[*producer.Producer](w.t)(producer.New("http://oncelog.test", append(opts, transport)...)), w, partitions}
 	w.t.Cleanup(func() { closeProducer(w.t, p.Producer) })
+	return p
+}
+
+// combiningProducer returns a producer with the default linger and batch size, whose responses are delayed by
+// roundTrip from the start. It has found out that POST /appends is reachable.
+func (w *world) combiningProducer(partitions int, roundTrip time.Duration, opts ...producer.Option) wideProducer {
+	w.t.Helper()
+	p := w.unusedWideProducer(partitions, opts...)
+	w.delayResponses(roundTrip)
 
 	for offset := range int64(2) {
 		p.wantStoredAt(offset, p.sendToEach("first"))
@@ -217,12 +224,7 @@ func TestBatchDoesNotWaitForItsPredecessorIfAProxyBlocksTheRoute(t *testing.T) {
 // Large batches are never combined, so waiting would gain them nothing.
 func TestLargeBatchDoesNotWaitForItsPredecessor(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		const partitions = 16
-		w.updateTopic(openapi.PutTopicRequest{Partitions: new(partitions)})
-		transport := producer.WithTransport(combinetest.Transport{RoundTripper: w.network})
-		p := wideProducer{must[*producer.Producer](t)(producer.New("http://oncelog.test", transport)), w, partitions}
-		defer closeProducer(t, p.Producer)
-
+		p := w.unusedWideProducer(16)
 		large := strings.Repeat("x", 20<<10)
 		p.wantStoredAt(0, p.sendToEach(large))
 		w.delayResponses(50 * time.Millisecond)
@@ -237,7 +239,8 @@ func TestLargeBatchDoesNotWaitForItsPredecessor(t *testing.T) {
 	})
 }
 
-// Each partition's second batch waits until the first has left, which some never do.
+// A partition's second batch waits until its first has been sent. The upload limiter holds some first batches back
+// for as long as the server does not respond, so Close must fail both.
 func TestCloseEndsCombinedRequestsThatWaitForTheUploadLimiter(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.combiningProducer(128, 0)
