@@ -96,6 +96,30 @@ func TestAppendRecreatesAStream(t *testing.T) {
 	appendOne().wantStatus(200)
 }
 
+// Clients hash keys over the partitions that an append would create, unless the 404 says that it would create none.
+func TestMissingTopicSaysWhenAutoCreationIsPaused(t *testing.T) {
+	t.Parallel()
+	clock := storetest.NewClock()
+	e := newEnvWithStore(t, memory.Open(memory.Options{Now: clock.Now}), withStreams,
+		func(o *server.Options) { o.Now = clock.Now })
+	wantHeader := func(when, want string) {
+		t.Helper()
+		if got := e.get("/topics/chat.a").wantStatus(404).header.Get("Auto-Create"); got != want {
+			t.Errorf("%s: got Auto-Create %q, want %q", when, got, want)
+		}
+	}
+
+	wantHeader("before the first append", "")
+
+	e.do("POST", "/topics/chat.a/records", "1").wantStatus(200)
+	e.do("DELETE", "/topics/chat.a", "").wantStatus(204)
+	clock.Add(9 * time.Minute)
+	wantHeader("nine minutes after the deletion", "paused")
+
+	clock.Add(time.Minute)
+	wantHeader("ten minutes after the deletion", "")
+}
+
 func TestProducerManagesOnlyItsStreams(t *testing.T) {
 	t.Parallel()
 	l := newAuthEnv(t, withStreams)

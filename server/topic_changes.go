@@ -83,6 +83,11 @@ func (s *Server) lockAndDeleteTopic(
 // cannot bring the topic back.
 const autoCreateCooldown = 10 * time.Minute
 
+// headerAutoCreate is "paused" in the 404 for a topic that is in its autoCreateCooldown. Without it, a client would
+// hash keys over the partitions that an append would create, although the topic can only return with the count that
+// its next creator chooses.
+const headerAutoCreate = "Auto-Create"
+
 // recentlyDeletedTopics remembers each explicitly deleted topic for autoCreateCooldown, so that appends do not
 // recreate it.
 type recentlyDeletedTopics struct {
