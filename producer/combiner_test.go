@@ -188,6 +188,30 @@ func TestFailedCombinedRequest(t *testing.T) {
 	}
 }
 
+// The request that continues the attempt never leaves, but that says nothing about the combined one.
+func TestBatchOfAnUnansweredCombinedRequestMayBeStored(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.wideProducer(3, shortTimeouts(w.forced())...)
+		w.setFaultsByOp(map[string]fault{
+			"combined": {statusAfterCommit: http.StatusOK}, "append": {refuseConnection: true},
+		})
+
+		wantFailure(t, p.Send(t.Context(), rec("stored")), producer.CodeDeliveryTimeout, openapi.Unknown)
+		w.wantLog(0, "first", "stored")
+	})
+}
+
+// A partition's request waits until its previous one has started. While no response comes, the upload limiter refuses
+// the last combined requests before they start.
+func TestPartitionGoesOnAfterTheUploadLimiterHasRefusedItsCombinedRequest(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.wideProducer(512, w.forced(), producer.WithLinger(time.Millisecond), producer.WithBatchBytes(1<<20))
+		w.setFaultsByOp(map[string]fault{"combined": {responseDelay: time.Hour}})
+
+		p.wantStoredAt(1, p.sendToEach(strings.Repeat("x", 4000)))
+	})
+}
+
 func TestCombinedAcknowledgementsAreValidated(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.wideProducer(3, w.forced())

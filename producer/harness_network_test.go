@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -35,6 +36,7 @@ type request struct {
 
 // A fault is what the network does to a request. The zero value delivers it normally.
 type fault struct {
+	refuseConnection  bool          // the request certainly does not leave
 	loseRequest       bool          // the request never arrives
 	loseResponse      bool          // the request arrives, but its response does not
 	double            bool          // the request arrives twice, and the producer gets the second response
@@ -131,6 +133,8 @@ func (n *network) transmit(r *http.Request, body []byte, x request, f fault) (*h
 	}
 
 	switch {
+	case f.refuseConnection:
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connection refused")}
 	case f.loseRequest:
 		return nil, errReset
 	case f.status != 0:

@@ -170,6 +170,25 @@ func TestAppendsAreNotWrittenAgainAfterAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// The outcome of a fenced retry is that of its first send, so it is not not-applied. The write has stored nothing all
+// the same, and its other items must get their own results.
+func TestFencedRetryDoesNotFailTheOtherItemsOfItsWrite(t *testing.T) {
+	t.Parallel()
+	for name, batchesOfNextEpoch := range map[string]int{"known to be stored": 1, "too old to tell": 5} {
+		t.Run(name, func(t *testing.T) {
+			e := newEnv(t).withWideTopic()
+			fenced := mixtureItem("t", 0, 0, 0, 0, "1")
+			e.doJSON("POST", "/appends", appendsBody(fenced)).wantStatus(200)
+			for seq := range batchesOfNextEpoch {
+				e.doJSON("POST", "/appends", appendsBody(mixtureItem("t", 0, 0, 1, seq, "2"))).wantStatus(200)
+			}
+
+			e.doJSON("POST", "/appends", appendsBody(fenced, mixtureItem("t", 1, 0, 1, 0, "3"))).wantProblem("producer-fenced")
+			e.wantValues("/topics/t/partitions/1", "3")
+		})
+	}
+}
+
 // Otherwise the neighbours of the bad item would wait for a second sync in every request.
 func TestRepeatedBadItemGetsOnlyOneSharedWriteRefused(t *testing.T) {
 	t.Parallel()
