@@ -9,9 +9,14 @@ import (
 // round trips and of bytes. With a near one, it is the processor time that each request costs.
 
 const (
-	// A server is near for nearServerMemory after it has stored a batch within nearRoundTrip.
-	nearRoundTrip    = 10 * time.Millisecond
-	nearServerMemory = time.Minute
+	// A write is quick if the server stores its batch within nearRoundTrip. The server is near for nearServerMemory
+	// after a quick write that has followed another within nearWriteInterval.
+	//
+	// One quick write proves nothing. A server with a fast bucket is quick after a pause, but by default it writes
+	// only every 100 ms. A batch that waited for its predecessor's response would miss a write, and take twice as long.
+	nearRoundTrip     = 10 * time.Millisecond
+	nearWriteInterval = 20 * time.Millisecond
+	nearServerMemory  = time.Minute
 
 	// nearServerLinger is how long a batch may wait for its predecessor's response from a near server.
 	nearServerLinger = 100 * time.Millisecond
@@ -24,14 +29,29 @@ const (
 
 // A serverProximity knows whether the server is near.
 type serverProximity struct {
-	created   time.Time
-	nearUntil atomic.Int64 // a duration since created, so that a change of the wall clock has no effect
+	created time.Time
+
+	// These are durations since created, so that a change of the wall clock has no effect.
+	nearUntil      atomic.Int64
+	secondWriteDue atomic.Int64 // nearWriteInterval after the acknowledgement of a first quick write
 }
 
-// noteStoredBatch takes note of an attempt that has just stored a batch, and of how long it took.
-func (p *serverProximity) noteStoredBatch(took time.Duration) {
-	if took < nearRoundTrip {
-		p.nearUntil.Store(int64(time.Since(p.created) + nearServerMemory))
+// noteStoredBatch takes note of an attempt that has stored a batch.
+func (p *serverProximity) noteStoredBatch(began time.Time, took time.Duration) {
+	if took >= nearRoundTrip {
+		return
+	}
+
+	start, due := began.Sub(p.created), time.Duration(p.secondWriteDue.Load())
+	end := start + took
+	if end >= due {
+		p.secondWriteDue.Store(int64(end + nearWriteInterval))
+		return
+	}
+
+	// An attempt that began before the first acknowledgement may have been part of the same write.
+	if firstAcknowledged := due - nearWriteInterval; start >= firstAcknowledged {
+		p.nearUntil.Store(int64(end + nearServerMemory))
 	}
 }
 

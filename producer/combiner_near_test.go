@@ -262,3 +262,24 @@ func TestCloseEndsCombinedRequestsThatWaitForTheUploadLimiter(t *testing.T) {
 		}
 	})
 }
+
+// A server with a fast bucket stores a batch at once after a pause, but waits for its interval between two writes.
+func TestQuickWritesMakeAServerNearOnlyInARow(t *testing.T) {
+	for pause, wantWait := range map[time.Duration]time.Duration{
+		0: 100 * time.Millisecond, 25 * time.Millisecond: 5 * time.Millisecond, time.Second: 5 * time.Millisecond,
+	} {
+		inWorld(t, func(t *testing.T, w *world) {
+			p := w.combiningProducer(16, 40*time.Millisecond)
+			w.delayResponses(0)
+			for offset := range int64(5) {
+				p.wantStoredAt(2+offset, p.sendToEach("quick"))
+				time.Sleep(pause)
+			}
+
+			w.delayResponses(time.Second)
+			if waited, _ := p.sendBehindABatchInFlight(func() {}); waited != wantWait {
+				t.Errorf("with pauses of %v, the batch waited %v for its request, want %v", pause, waited, wantWait)
+			}
+		})
+	}
+}
