@@ -60,8 +60,10 @@ func (w *world) replaceStoreWith(o memory.Options) {
 }
 
 // restart replaces the server and keeps the store.
-func (w *world) restart() {
-	s, err := server.New(server.Options{})
+func (w *world) restart() { w.restartWith(server.Options{}) }
+
+func (w *world) restartWith(o server.Options) {
+	s, err := server.New(o)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// This file decides when a cached partition count may fall. A topic never loses partitions, but another program may
-// delete it and create it again with fewer. A lower count can also come from a stale response, such as that of a
-// gateway whose broker lags. Believing that one would move keys to other partitions, and so break their order.
+// This file decides when a cached partition count may fall. Another program may delete a topic and create it again with
+// fewer partitions, and a single server may start on a backup or a disk snapshot from before the topic grew. So a lower
+// count is normally true. The exception is a gateway whose broker lags. Believing its stale response would move keys to
+// other partitions, and so break their order.
 
 // maxResponseStaleness is how long after a topic was created or has grown a response may still not show that.
 const maxResponseStaleness = time.Minute
@@ -18,7 +19,6 @@ const maxResponseStaleness = time.Minute
 type partitionCountPeak struct {
 	partitions  int
 	topicID     string
-	restoredAt  string // a restore keeps the topic's ID, but the backup may have fewer partitions
 	firstSeenAt time.Time
 }
 
@@ -31,7 +31,9 @@ func (peak *partitionCountPeak) overrides(d *openapi.Topic) bool {
 		// The topic is reported as missing, and nothing shows whether it was deleted or the response is stale.
 		return time.Since(peak.firstSeenAt) < maxResponseStaleness
 	}
-	return d.ID == peak.topicID && d.RestoredAt == peak.restoredAt
+
+	// A topic in Kafka never loses partitions.
+	return d.ID == peak.topicID && (d.Partitions == peak.partitions || isKafkaTopic(d))
 }
 
 // updatePartitionCount stores the count of a description, unless that may be stale. If missing is true, d has only the
@@ -41,9 +43,7 @@ func (t *topicMetadata) updatePartitionCount(d *openapi.Topic, missing bool) {
 	if t.peak.overrides(d) {
 		partitions = t.peak.partitions
 	} else if !missing {
-		t.peak = partitionCountPeak{
-			partitions: partitions, topicID: d.ID, restoredAt: d.RestoredAt, firstSeenAt: time.Now(),
-		}
+		t.peak = partitionCountPeak{partitions: partitions, topicID: d.ID, firstSeenAt: time.Now()}
 	}
 
 	if partitions < t.partitions {
@@ -53,17 +53,17 @@ func (t *topicMetadata) updatePartitionCount(d *openapi.Topic, missing bool) {
 }
 
 // dropMetadataIfPartitionMissing takes the result of a write to a partition. If the server lacks the partition although
-// the cached metadata includes it, the topic's next record waits for new metadata.
+// the cached metadata includes it, the topic's next record waits for new metadata. That also applies if the server has
+// refused to create a missing topic, because the count that it would have given the topic then means nothing.
 func (p *Producer) dropMetadataIfPartitionMissing(at topicPartition, err error) {
-	lacksTopic := errors.Is(err, CodeUnknownTopic)
-	if !lacksTopic && !errors.Is(err, CodeUnknownPartition) {
+	if !errors.Is(err, CodeUnknownTopic) && !errors.Is(err, CodeUnknownPartition) {
 		return
 	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.topics[at.topic]
-	if t == nil || at.partition >= t.partitions || lacksTopic && t.missing {
+	if t == nil || at.partition >= t.partitions {
 		return
 	}
 

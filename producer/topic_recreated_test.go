@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strconv"
 	"sync/atomic"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
@@ -46,11 +49,10 @@ func wantKeysSpreadOver(t *testing.T, p *producer.Producer, partitions int) {
 }
 
 // A gatewayImitator removes the creation time from topics' descriptions. If staleCount is set, they also have that
-// partition count. If restored is set, they say that the topic comes from a backup.
+// partition count.
 type gatewayImitator struct {
 	http.RoundTripper
 	staleCount atomic.Int64
-	restored   atomic.Bool
 }
 
 func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -64,30 +66,28 @@ func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
 	if count := g.staleCount.Load(); count > 0 {
 		body = regexp.MustCompile(`"partitions":\d+`).ReplaceAll(body, strconv.AppendInt([]byte(`"partitions":`), count, 10))
 	}
-	if g.restored.Load() {
-		body = bytes.Replace(body, []byte("{"), []byte(`{"restoredAt":"2026-01-02T03:04:05.678Z",`), 1)
-	}
 	res.Body = io.NopCloser(bytes.NewReader(body))
 	return res, err
 }
 
+// waysToWrite has a function for each way in which a producer stores a record.
+var waysToWrite = map[string]func(*testing.T, *producer.Producer, producer.Record) error{
+	"Send": func(t *testing.T, p *producer.Producer, r producer.Record) error {
+		_, err := p.Send(t.Context(), r).Wait(t.Context())
+		return err
+	},
+	"Append": func(t *testing.T, p *producer.Producer, r producer.Record) error {
+		_, err := p.Append(t.Context(), r, "event")
+		return err
+	},
+	"Transact": func(t *testing.T, p *producer.Producer, r producer.Record) error {
+		return p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(r) })
+	},
+}
+
 func TestWritesOutliveATopicWithMorePartitions(t *testing.T) {
 	t.Parallel()
-	writes := map[string]func(*testing.T, *producer.Producer, producer.Record) error{
-		"Send": func(t *testing.T, p *producer.Producer, r producer.Record) error {
-			_, err := p.Send(t.Context(), r).Wait(t.Context())
-			return err
-		},
-		"Append": func(t *testing.T, p *producer.Producer, r producer.Record) error {
-			_, err := p.Append(t.Context(), r, "event")
-			return err
-		},
-		"Transact": func(t *testing.T, p *producer.Producer, r producer.Record) error {
-			return p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(r) })
-		},
-	}
-
-	for name, write := range writes {
+	for name, write := range waysToWrite {
 		for _, isGateway := range []bool{false, true} {
 			inWorld(t, func(t *testing.T, w *world) {
 				if isGateway {
@@ -163,11 +163,6 @@ func TestStaleResponseDoesNotLowerTheCount(t *testing.T) {
 		time.Sleep(time.Hour)
 		refreshMetadata(t, p)
 		wantKeysSpreadOver(t, p, 6)
-
-		// A backup may be from before the topic grew.
-		gateway.restored.Store(true)
-		refreshMetadata(t, p)
-		wantKeysSpreadOver(t, p, 3)
 	})
 }
 
@@ -200,6 +195,142 @@ func TestWrongPartitionNumberKeepsTheMetadata(t *testing.T) {
 		wantKeysSpreadOver(t, p, 3)
 		if got := w.count("topic"); got != 1 {
 			t.Errorf("got %d requests for the metadata, want 1", got)
+		}
+	})
+}
+
+// A backup or a disk snapshot has the same topic ID, but may be from before the topic grew.
+func TestWritesOutliveARollbackToFewerPartitions(t *testing.T) {
+	t.Parallel()
+	for name, write := range waysToWrite {
+		inWorld(t, func(t *testing.T, w *world) {
+			w.updateTopic(openapi.PutTopicRequest{Partitions: new(6)})
+			p, r := w.producer(), keyedRecord(5, 6)
+			defer closeProducer(t, p)
+			noError(t, write(t, p, r))
+
+			grown := must[openapi.Topic](t)(p.Client().Topic(t.Context(), "t"))
+			w.replaceStore()
+			w.reportTopicID(grown.ID)
+			if err := write(t, p, r); !errors.Is(err, producer.CodeUnknownPartition) {
+				t.Errorf("the first %s: got %v, want unknown-partition", name, err)
+			}
+			if err := write(t, p, r); err != nil {
+				t.Errorf("the second %s: got %v, want no error", name, err)
+			}
+			wantKeysSpreadOver(t, p, 3)
+		})
+	}
+}
+
+// reportTopicID replaces the ID in the descriptions of topics, until the server restarts.
+func (w *world) reportTopicID(id string) {
+	w.changeResponses(func(res *httptest.ResponseRecorder) {
+		res.Body = bytes.NewBuffer(regexp.MustCompile(`"id":"[^"]*"`).ReplaceAll(res.Body.Bytes(), []byte(`"id":"`+id+`"`)))
+	})
+}
+
+func (w *world) changeResponses(change func(*httptest.ResponseRecorder)) {
+	inner := w.handler
+	w.serve(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+		res := httptest.NewRecorder()
+		inner.ServeHTTP(res, r)
+		change(res)
+
+		maps.Copy(out.Header(), res.Header())
+		out.WriteHeader(res.Code)
+		_, _ = out.Write(res.Body.Bytes())
+	}))
+}
+
+// deleteTopicUnderAProducer returns a producer that has used topic "t" for an hour, until another program has deleted
+// it. An append would create a topic with one partition.
+func (w *world) deleteTopicUnderAProducer(t *testing.T) *producer.Producer {
+	t.Helper()
+	w.restartWith(server.Options{AutoCreateTopics: 1})
+	p := w.producer()
+	t.Cleanup(func() { closeProducer(t, p) })
+	wantKeysSpreadOver(t, p, 3)
+
+	time.Sleep(time.Hour)
+	noError(t, mustClient(t, w).DeleteTopic(t.Context(), "t"))
+	return p
+}
+
+// An operator empties a topic by deleting it and creating it again, while programs write to it.
+func TestKeysStayInATopicThatReturnsUnchanged(t *testing.T) {
+	t.Parallel()
+	for name, write := range waysToWrite {
+		for _, isServerOlder := range []bool{false, true} {
+			inWorld(t, func(t *testing.T, w *world) {
+				p, newcomer := w.deleteTopicUnderAProducer(t), w.producer()
+				defer closeProducer(t, newcomer)
+				if isServerOlder {
+					w.changeResponses(func(res *httptest.ResponseRecorder) { res.Header().Del("Auto-Create") })
+				}
+
+				for _, writer := range []*producer.Producer{p, p, p, newcomer} {
+					if err := write(t, writer, keyedRecord(2, 3)); err == nil {
+						t.Errorf("%s to the deleted topic has succeeded, want an error", name)
+					}
+				}
+
+				w.createTopic("t")
+				wantKeysSpreadOver(t, p, 3)
+				wantKeysSpreadOver(t, newcomer, 3)
+			})
+		}
+	}
+}
+
+// The record would wait in its batch until the topic has returned, and then be stored in partition 0.
+func TestNoPartitionIsChosenWhileAutoCreationIsPaused(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.deleteTopicUnderAProducer(t)
+		p := w.producer(producer.WithLinger(time.Second), producer.WithBatchBytes(1000))
+		defer closeProducer(t, p)
+
+		future := p.Send(t.Context(), keyedRecord(2, 3))
+		w.createTopic("t")
+		wantFailure(t, future, producer.CodeUnknownTopic, openapi.NotApplied)
+	})
+}
+
+func TestProducerCreatesADeletedTopicOnceTheServerAllowsIt(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.deleteTopicUnderAProducer(t)
+		wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownPartition, openapi.NotApplied)
+		wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownTopic, openapi.NotApplied)
+
+		time.Sleep(10 * time.Minute)
+		wantKeysSpreadOver(t, p, 1)
+	})
+}
+
+func TestRecordsWithoutKeysLeaveAPartitionThatIsGone(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(64)})
+		p := w.producer(producer.WithMetadataAge(time.Second), producer.WithBatchBytes(1000))
+		defer closeProducer(t, p)
+		send := func(valueBytes int) (producer.Ack, error) {
+			return p.Send(t.Context(), producer.Record{Topic: "t", Value: make([]byte, valueBytes)}).Wait(t.Context())
+		}
+
+		// The partition is random, and a full batch makes the producer choose again.
+		for must[producer.Ack](t)(send(1)).Partition == 0 {
+			must[producer.Ack](t)(send(1000))
+		}
+
+		w.recreateTopic(1)
+		time.Sleep(2 * time.Second)
+		must[producer.Ack](t)(p.Send(t.Context(), keyedRecord(0, 64)).Wait(t.Context())) // refreshes the metadata
+		time.Sleep(100 * time.Millisecond)
+
+		if ack, err := send(1); err != nil || ack.Partition != 0 {
+			t.Errorf("got partition %d and %v, want the only partition", ack.Partition, err)
 		}
 	})
 }

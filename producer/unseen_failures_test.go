@@ -55,6 +55,21 @@ func TestCloseWarnsOfRecordsThatItDrops(t *testing.T) {
 	})
 }
 
+func TestCloseIsQuietIfFlushHasReturnedAFatalError(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := logtest.Capture(t)
+		w.limitBatches(100)
+		p := w.producer(producer.WithName("a"))
+
+		p.Send(t.Context(), overTheLimit)
+		_ = p.Flush(t.Context())
+		log.Want(stoppedWarning)
+
+		_ = p.Close(t.Context())
+		log.Want()
+	})
+}
+
 func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 	ctx := context.WithoutCancel(t.Context()) // A channel from outside a bubble would stop its clock.
 	for name, c := range map[string]struct {
@@ -73,10 +88,6 @@ func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 		"CloseTopic": {program: func(p *producer.Producer) {
 			p.Send(ctx, overTheLimit)
 			_ = p.CloseTopic(ctx, "t")
-		}},
-		"Flush after a fatal error": {[]producer.Option{producer.WithName("a")}, func(p *producer.Producer) {
-			p.Send(ctx, overTheLimit)
-			_ = p.Flush(ctx)
 		}},
 		"hook": {
 			[]producer.Option{producer.WithHook(func(any) {})},

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -85,6 +86,20 @@ func TestGoGuidePrograms(t *testing.T) {
 	slices.Sort(want)
 	if strings.Join(printed, "") != strings.Join(want, "\n")+"\n" {
 		t.Errorf("the reader's %d lines are not one receipt for each of the %d purchases", len(printed), len(want))
+	}
+
+	r.wantImporterToExitAtItsFirstError(strings.ReplaceAll(strings.Join(purchases, ""), ",", ";"))
+}
+
+// wantImporterToExitAtItsFirstError gives the importer a changed input, which stays open like that of a service.
+func (r *docShell) wantImporterToExitAtItsFirstError(changedInput string) {
+	r.t.Helper()
+	importer, input := r.startProgram("importer")
+	defer time.AfterFunc(startTimeout, func() { _ = importer.Process.Kill() }).Stop()
+
+	_, _ = io.WriteString(input, changedInput) // the importer may exit before it has read all of it
+	if err := importer.Wait(); importer.ProcessState.ExitCode() != 1 {
+		r.t.Errorf("the importer has ended with %v, want exit code 1\n%s", err, r.outputOf("importer"))
 	}
 }
 
