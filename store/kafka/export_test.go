@@ -279,3 +279,28 @@ func (s *Store) DoAllBrokersReportLeader(ctx context.Context, p store.Partition,
 
 // ReplaceProduceClients makes the next Produce request use a new client.
 func (s *Store) ReplaceProduceClients() { s.clients.produce.replaceAfter(0) }
+
+// SetAttemptClock replaces the clock for the timestamps of batches. No append may be running when it is called.
+func (s *Store) SetAttemptClock(now func() time.Time) { s.attemptClock.now = now }
+
+// ForgetCachedProducers makes the next attempt of each producer look it up. All running appends must be waiting for a
+// response.
+func (s *Store) ForgetCachedProducers() {
+	s.sequencer.mu.Lock()
+	defer s.sequencer.mu.Unlock()
+	for _, queue := range s.sequencer.recent {
+		queue.cached = cachedProducerState{}
+	}
+}
+
+// BeginTransactionOf begins a transaction with each transactional ID that the other engine is using, without waiting.
+func (s *Store) BeginTransactionOf(ctx context.Context, other *Store) (err error) {
+	other.transactions.mu.Lock()
+	keys := slices.Collect(maps.Keys(other.transactions.waiting))
+	other.transactions.mu.Unlock()
+
+	for _, key := range keys {
+		err = errors.Join(err, s.retryWhileUnavailable(ctx, newTransaction(s, key.transactionalID, nil).begin))
+	}
+	return err
+}

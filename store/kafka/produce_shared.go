@@ -27,8 +27,7 @@ const (
 	// below tentativeAppendTimeout, after which their outcomes would be reported as unknown.
 	sharedReplicaWaitMillis = 250
 	// sharedResponseTimeout is as long as a request of its own waits for a silent broker: kgo adds ten seconds to the
-	// request's timeout. If the connection broke sooner, a batch that was stored late would be retried, and be reported
-	// as a duplicate.
+	// request's timeout. If the connection broke sooner, a slow broker would get each of the batches a second time.
 	sharedResponseTimeout = 10*time.Second + replicaWaitMillis*time.Millisecond
 
 	// maxJoinTime ends the yielding for further batches. On a busy machine, each yield can take milliseconds, and bring
