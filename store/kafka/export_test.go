@@ -304,3 +304,8 @@ func (s *Store) BeginTransactionOf(ctx context.Context, other *Store) (err error
 	}
 	return err
 }
+
+// LockConsumer makes the transactions of a consumer wait until unlock is called.
+func (s *Store) LockConsumer(topic, name string) (unlock func()) {
+	return s.lockTransactionalID(context.Background(), "", consumerTransactionalID(topic, name))
+}
