@@ -26,9 +26,10 @@ import (
 func (g *topicGateway) send(method, path, body string) []byte {
 	g.t.Helper()
 	url := fmt.Sprintf("http://localhost/topics/%s/consumers/%[1]s%s", g.topic.Name, path)
-	request, response := httptest.NewRequestWithContext(g.t.Context(), method, url, strings.NewReader(body)), httptest.NewRecorder()
+	request := httptest.NewRequestWithContext(g.t.Context(), method, url, strings.NewReader(body))
 	request.Header.Set("Content-Type", "application/json")
 
+	response := httptest.NewRecorder()
 	g.server.ServeHTTP(response, request)
 	if response.Code != http.StatusOK {
 		g.t.Fatalf("%s %s with %s got %d %s, want 200", method, path, body, response.Code, response.Body)

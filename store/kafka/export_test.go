@@ -280,8 +280,12 @@ func (s *Store) DoAllBrokersReportLeader(ctx context.Context, p store.Partition,
 // ReplaceProduceClients makes the next Produce request use a new client.
 func (s *Store) ReplaceProduceClients() { s.clients.produce.replaceAfter(0) }
 
-// SetAttemptClock replaces the clock for the timestamps of batches. No append may be running when it is called.
-func (s *Store) SetAttemptClock(now func() time.Time) { s.attemptClock.now = now }
+// SetAttemptClock replaces the clock for the timestamps of batches.
+func (s *Store) SetAttemptClock(now func() time.Time) {
+	s.attemptClock.mu.Lock()
+	defer s.attemptClock.mu.Unlock()
+	s.attemptClock.now = now
+}
 
 // ForgetCachedProducers makes the next attempt of each producer look it up. All running appends must be waiting for a
 // response.
