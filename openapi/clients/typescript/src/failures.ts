@@ -1,5 +1,6 @@
 // What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
 import { blamesContent, blamesProducer } from "./errors.js";
+import { GeneratorError } from "./generators.js";
 import { deadLetters } from "./letters.js";
 import { decodeCopy, type Outgoing } from "./record.js";
 import type { Schemas } from "./server.js";
@@ -22,10 +23,16 @@ export interface Failure {
  * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
  *
  * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call.
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
+ * place of a function stops them at once.
  */
 export function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): { delayMs: number; letters?: Outgoing[] } {
   const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
+  if (error instanceof GeneratorError) {
+    of.fail(error);
+    return { delayMs: retryDelayMs };
+  }
+
   const origin = `${of.topic}/${partition}/${record.offset}`;
   if (onError) onError(error, decodeCopy(partition, record, raw), attempt);
   else console.warn("%s: attempt %d has failed:", origin, attempt, error);

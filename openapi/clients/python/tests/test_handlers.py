@@ -1,0 +1,136 @@
+"""Handlers whose body does not run when they are called, and those that only look like one."""
+
+import asyncio
+import functools
+import io
+import itertools
+import types
+import warnings
+
+from test_worker import Case
+
+from oncelog import AsyncClient
+
+SERIAL, CONCURRENT, TRANSFORM = ("work", 1), ("work", 4), ("transform", 1)
+WORKERS = list(itertools.product([False, True], [SERIAL, CONCURRENT, TRANSFORM]))
+
+
+def generator(*_):
+    yield
+
+
+async def async_generator(*_):
+    yield
+
+
+async def coroutine(*_):
+    pass
+
+
+def decorated(function):
+    return functools.wraps(function)(lambda *args: function(*args))
+
+
+class Yields:
+    def __call__(self, *_):
+        yield
+
+    async def method(self, *_):
+        yield
+
+
+def without_parameters():
+    yield
+
+
+class HandlerTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.input, self.dead = self.topic(values=range(3)), self.topic("dead")
+        self.log.close_topic(self.input)
+        self.consumers = (f"c{n}" for n in itertools.count())
+
+    def run_worker(self, handler, on_loop, kind):
+        """Runs a new consumer to the end of the topic. Any failed attempt would make a dead letter."""
+        (method, concurrency), self.consumer = kind, next(self.consumers)
+        options = {"concurrency": concurrency, "dead_letter_topic": self.dead, "max_attempts": 1, "stop": self.stop}
+
+        async def run_on_loop():
+            async with AsyncClient(self.server.url) as log:
+                await getattr(log, method)(self.input, self.consumer, handler, **options)
+
+        if on_loop:
+            asyncio.run(run_on_loop())
+        else:
+            getattr(self.log, method)(self.input, self.consumer, handler, **options)
+
+    def committed(self):
+        about = self.log._server.http.get(f"/topics/{self.input}/consumers/{self.consumer}").json()
+        return [(p["nextOffset"], p.get("done", "")) for p in about.get("partitions", [{"nextOffset": 0}])]
+
+    def assert_stops(self, handler, on_loop, kind, cause, position=0):
+        with self.assertRaisesRegex(TypeError, cause), warnings.catch_warnings():
+            warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+            self.run_worker(handler, on_loop, kind)
+        self.assertEqual((self.committed(), self.values(self.dead)), ([(position, "")], []))
+
+    def test_generator_stops_the_worker(self):
+        handlers = {
+            "generator": generator,
+            "async generator": async_generator,
+            "wrong parameters": without_parameters,
+            "partial": functools.partial(generator, 1),
+            "callable object": Yields(),
+            "bound method": Yields().method,
+            "decorator": decorated(generator),
+            "lambda": lambda *_: async_generator(),
+            "generator expression": lambda *args: (print(arg) for arg in args),
+        }
+        for (name, handler), (on_loop, kind) in itertools.product(handlers.items(), WORKERS):
+            with self.subTest(name, on_loop=on_loop, kind=kind):
+                self.assert_stops(handler, on_loop, kind, "the handler .* a generator")
+
+    def test_async_function_that_returns_its_work_stops_the_worker(self):
+        def returning(function):
+            async def handler(*_):
+                return function()
+
+            return handler
+
+        for function, cause in (generator, "generator"), (async_generator, "generator"), (coroutine, "not awaited"):
+            for kind in SERIAL, CONCURRENT, TRANSFORM:
+                with self.subTest(function.__name__, kind=kind):
+                    self.assert_stops(returning(function), True, kind, cause)
+                    self.assert_stops(decorated(returning(function)), True, kind, cause)
+
+    def test_coroutine_stops_a_worker_without_a_loop(self):
+        for handler, kind in itertools.product([coroutine, decorated(coroutine)], [SERIAL, CONCURRENT, TRANSFORM]):
+            with self.subTest(kind=kind):
+                self.assert_stops(handler, False, kind, "AsyncClient")
+
+    def test_records_before_a_generator_are_committed(self):
+        def handle(record, *_):
+            return generator() if record.value == 2 else None
+
+        for on_loop, kind in itertools.product([False, True], [SERIAL, TRANSFORM]):
+            with self.subTest(on_loop=on_loop, kind=kind):
+                self.assert_stops(handle, on_loop, kind, "generator", position=2)
+
+    def test_other_results_are_ignored(self):
+        list(finished := generator())
+        for results in ([1], map(str, [1]), io.StringIO()), (finished, iter([1]), range(1)):
+            for on_loop, kind in WORKERS:
+                with self.subTest(results, on_loop=on_loop, kind=kind):
+                    self.run_worker(lambda record, *_, results=results: results[record.value], on_loop, kind)
+                    self.assertEqual((self.committed(), self.values(self.dead)), ([(3, "")], []))
+
+    def test_generator_that_is_run_is_a_handler(self):
+        seen = []
+
+        def note(record):
+            seen.append(record.value)
+            yield
+
+        self.run_worker(functools.wraps(note)(lambda record: list(note(record))), False, SERIAL)
+        self.run_worker(types.coroutine(note), True, SERIAL)
+        self.assertEqual(seen, [0, 1, 2] * 2)
