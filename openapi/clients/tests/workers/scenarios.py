@@ -347,10 +347,13 @@ async def forgotten_letters(s, concurrency):
     await s.create()
     records = await s.append(["a", *numbered("bad", 4), "b"])
     options = {"concurrency": concurrency, "dead_letter_topic": s.dead, "max_attempts": 1}
-    await s.start(Handler(failing=numbered("bad", 4)), ForgetfulLine(s.port, proxy_retries=False), **options)
+    worker = await s.start(Handler(failing=numbered("bad", 4)), ForgetfulLine(s.port, proxy_retries=False), **options)
     await s.reaches("6")
     same(sorted(letter["record"] for letter in await s.letters(4)), records[1:5])
     same(sorted(s.begun()), records)
+
+    await worker.stop()
+    same([record for record, _ in worker.logged_letters()], records[1:5])
 
 
 @scenario(slow="never")

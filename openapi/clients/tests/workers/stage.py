@@ -142,6 +142,12 @@ class Worker(Program):
         if not self.process.stdin.is_closing():
             self.process.stdin.write(f"{number} {call.outcome}\n".encode())
 
+    def logged_letters(self):
+        """Returns the line of the log for each record that is said to have become a dead letter, sorted by record."""
+        lines = [line for line in self.log.read_text().splitlines() if "has become a dead letter" in line]
+        origin = re.compile(rf"{self.stage.topic}/(\d+)/(\d+)")
+        return sorted((tuple(map(int, origin.search(line).groups())), line) for line in lines)
+
     def may_end(self):
         self.stage.workers.discard(self)
 

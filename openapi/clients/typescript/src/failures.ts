@@ -1,7 +1,7 @@
 // What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
 import { blamesContent, blamesProducer } from "./errors.js";
 import { GeneratorError } from "./generators.js";
-import { deadLetters } from "./letters.js";
+import { deadLetters, reasonOf } from "./letters.js";
 import { decodeCopy, type Outgoing } from "./record.js";
 import type { Schemas } from "./server.js";
 import type { Subscription } from "./subscription.js";
@@ -19,6 +19,8 @@ export interface Failure {
   shed?: boolean;
 }
 
+const originOf = ({ topic }: Subscription, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
+
 /**
  * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
  *
@@ -33,7 +35,7 @@ export function countFailure(of: Subscription, { partition, record, attempt, err
     return { delayMs: retryDelayMs };
   }
 
-  const origin = `${of.topic}/${partition}/${record.offset}`;
+  const origin = originOf(of, partition, record);
   if (onError) onError(error, decodeCopy(partition, record, raw), attempt);
   else console.warn("%s: attempt %d has failed:", origin, attempt, error);
 
@@ -47,6 +49,12 @@ export function countFailure(of: Subscription, { partition, record, attempt, err
 
   if (!givesUp) return { delayMs };
   return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
+}
+
+/** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
+export function logStoredLetter(of: Subscription, { partition, record, attempt, error }: Failure): void {
+  const [origin, reason] = [originOf(of, partition, record), reasonOf(error, 1000)];
+  console.warn(`${origin}: the record has become a dead letter in the topic ${of.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
 
 /** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */

@@ -42,7 +42,7 @@ export function deadLetters(topic: string, record: Schemas["StoredRecord"], orig
   ];
 }
 
-function reasonOf(error: unknown, maxLength: number): string {
+export function reasonOf(error: unknown, maxLength: number): string {
   try {
     return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");
   } catch {

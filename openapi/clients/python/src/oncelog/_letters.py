@@ -17,6 +17,17 @@ from ._server import Error, Server, Stopped, blames_content, path
 class Letter:
     offset: int  # of its record
     forms: list[Outgoing]  # see `dead_letters`
+    origin: str  # the topic, partition and offset of its record
+    attempts: int
+    reason: str
+
+    def log_stored(self) -> None:
+        message = "%s: the record has become a dead letter in the topic %s after attempt %d: %s"
+        logger.warning(message, self.origin, self.forms[0].topic, self.attempts, self.reason)
+
+
+def reason_of(failure: BaseException) -> str:
+    return f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
 
 
 def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
@@ -35,15 +46,12 @@ def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
             logger.warning(warning, topic, error)
 
 
-def dead_letters(
-    topic: str, record: dict[str, Any], origin: str, consumer: str, failure: BaseException
-) -> Iterator[Outgoing]:
+def dead_letters(topic: str, record: dict[str, Any], origin: str, consumer: str, reason: str) -> Iterator[Outgoing]:
     """Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
 
     The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
     partition for ever. So the second has only them and the record key, and the third is as short as can be.
     """
-    reason = f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
     added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
     headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
     key = key_of(record)
