@@ -9,7 +9,8 @@ import (
 )
 
 // A policyStep is one line of testdata/claim_policy.json, which the Python and TypeScript clients run too. The worker
-// is serial, may keep 64 partitions, and has a minClaimBytes of 500,000. These calls are events:
+// is serial, may keep 64 partitions, and has a minClaimBytes of 500,000. Its server is a gateway if the case has the
+// field Gateway. These calls are events:
 //
 //	wait      Ms milliseconds pass. No other step takes time.
 //	handle    The handler takes Ms for each of Count pages.
@@ -92,8 +93,9 @@ func TestClaimPolicy(t *testing.T) {
 	}
 
 	var cases []struct {
-		Name  string
-		Steps []policyStep
+		Name    string
+		Gateway bool
+		Steps   []policyStep
 	}
 	if err := json.Unmarshal(data, &cases); err != nil || len(cases) == 0 {
 		t.Fatalf("got %d cases and %v, want at least one case", len(cases), err)
@@ -102,6 +104,7 @@ func TestClaimPolicy(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
 			h := newPolicyHistory(true)
+			h.onGateway = c.Gateway
 			for i, step := range c.Steps {
 				if got := h.apply(step); got != nil && fmt.Sprint(got) != string(step.Want) {
 					t.Errorf("step %d: %s = %v, want %s", i+1, step.Call, got, step.Want)

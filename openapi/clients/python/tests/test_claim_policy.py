@@ -53,7 +53,8 @@ class ClaimPolicyTest(unittest.TestCase):
         self.assertTrue(cases)
         for case in cases:
             with self.subTest(case["name"]):
-                policy, now_ms = ClaimPolicy(releases_by_generation=True, min_claim_bytes=500_000), 0
+                on_gateway, now_ms = case.get("gateway", False), 0
+                policy = ClaimPolicy(releases_by_generation=True, min_claim_bytes=500_000, on_gateway=on_gateway)
                 for number, step in enumerate(case["steps"], 1):
                     if step["call"] == "wait":
                         now_ms += step["ms"]

@@ -6,7 +6,7 @@ import { projectFile, upTo } from "./harness.js";
 
 type Numbers = Record<"ms" | "count" | "partitions" | "first" | "held" | "bytes" | "freeCalls" | "maxRecords", number>;
 type Step = Numbers & { call: string; prompt: boolean; want?: number | number[] | boolean };
-const cases: { name: string; steps: Step[] }[] = JSON.parse(projectFile("producer/consumer/testdata/claim_policy.json"));
+const cases: { name: string; gateway?: boolean; steps: Step[] }[] = JSON.parse(projectFile("producer/consumer/testdata/claim_policy.json"));
 
 /** Returns the partitions and the records that a claim asks for. */
 function sendClaim(policy: ClaimPolicy, now: number, freeCalls: number, maxRecords: number): number[] {
@@ -45,9 +45,9 @@ function apply(policy: ClaimPolicy, now: number, step: Step): unknown {
   }
 }
 
-for (const { name, steps } of cases) {
+for (const { name, gateway, steps } of cases) {
   test(name, () => {
-    const policy = new ClaimPolicy({ maxKeptByProgram: 64, workers: 1, minClaimBytes: 500_000 });
+    const policy = new ClaimPolicy({ maxKeptByProgram: 64, workers: 1, minClaimBytes: 500_000, onGateway: gateway });
     let now = 0;
     for (const [i, step] of steps.entries()) {
       if (step.call === "wait") {

@@ -25,6 +25,11 @@ class Limits:
     def closes_topics(self) -> bool:
         return "streams" in self.capabilities
 
+    @property
+    def is_gateway(self) -> bool:
+        """Only a gateway has "done" without "streams", which is the older of the two on other servers."""
+        return "done" in self.capabilities and not self.closes_topics
+
     def require(self, capability: str, feature: str, since: str = "0.5") -> None:
         """Raises "unsupported" unless the server has the capability that a feature needs."""
         if capability not in self.capabilities:
