@@ -3,8 +3,8 @@ package consumer_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -167,23 +167,36 @@ func TestWorkersShareTheBacklogOfAGateway(t *testing.T) {
 	})
 }
 
-// The results of one call fit into a transaction, but not those of all the calls that may share one.
-func TestLargeResultsOnAGatewayRepeatNoCall(t *testing.T) {
-	const records = 1500
-	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
-		v.createTopic("large", 1)
-		v.send(0, keys(records, records)...)
-		v.imitateGateway(quickCommit)
-		requests := v.countRequests()
+// The results of one call fit into a transaction, but not those of all the calls that may share one. Binary results grow
+// in the request, so the worker has to learn a proxy's limit from its refusals, and repeats some calls.
+func TestLargeResultsOnAGateway(t *testing.T) {
+	const records, proxyLimit = 1500, 1 << 20
+	for name, c := range map[string]struct {
+		padding    string
+		maxHandled int
+	}{"text": {" ", records}, "binary": {"\xff", 2 * records}} {
+		t.Run(name, func(t *testing.T) {
+			withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
+				v.createTopic("large", 1)
+				v.send(0, keys(records, records)...)
+				v.imitateGateway(quickCommit)
+				v.intercept(`"appends"`, func(r *http.Request, forward sendFunc) (*http.Response, error) {
+					if r.ContentLength > proxyLimit {
+						return proxyResponse(http.StatusRequestEntityTooLarge), nil
+					}
+					return forward(r)
+				})
 
-		handled, err := v.transformAll(consumer.Consumer{}, func(r producer.Stored) producer.Record {
-			return producer.Record{Topic: "large", Key: r.Key, Value: fmt.Appendf(nil, "%4000s", r.Key)}
+				handled, err := v.transformAll(consumer.Consumer{}, func(r producer.Stored) producer.Record {
+					return producer.Record{Topic: "large", Value: []byte(string(r.Key) + strings.Repeat(c.padding, 4500))}
+				})
+				v.must(err)
+
+				v.wantDistinctRecords("large", records)
+				if handled > c.maxHandled {
+					t.Errorf("got %d handled records, want at most %d", handled, c.maxHandled)
+				}
+			})
 		})
-		v.must(err)
-
-		v.wantDistinctRecords("large", records)
-		if refused := requests.refused.Load(); refused > 0 || handled != records {
-			t.Errorf("got %d refusals and %d handled records, want 0 and %d", refused, handled, records)
-		}
-	})
+	}
 }

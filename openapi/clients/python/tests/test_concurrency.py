@@ -67,7 +67,7 @@ class FailureTest(Case):
 
         def hold_the_first(request, pass_on):
             if request.url.path == "/transactions":
-                self.wait_for(lambda: len(said.output) == 8)
+                self.wait_for(lambda: sum("has failed" in line for line in said.output) == 8)
                 sizes.append(request.content.count(b"oncelog-origin"))
             return pass_on()
 

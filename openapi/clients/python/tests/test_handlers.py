@@ -5,7 +5,6 @@ import functools
 import io
 import itertools
 import types
-import warnings
 
 from test_worker import Case
 
@@ -64,13 +63,17 @@ class HandlerTest(Case):
         else:
             getattr(self.log, method)(self.input, self.consumer, handler, **options)
 
+    def new_coroutine(self, *_):
+        """Closing it keeps Python from warning that it was never awaited."""
+        self.addCleanup((unstarted := coroutine()).close)
+        return unstarted
+
     def committed(self):
         about = self.log._server.http.get(f"/topics/{self.input}/consumers/{self.consumer}").json()
         return [(p["nextOffset"], p.get("done", "")) for p in about.get("partitions", [{"nextOffset": 0}])]
 
     def assert_stops(self, handler, on_loop, kind, cause, position=0):
-        with self.assertRaisesRegex(TypeError, cause), warnings.catch_warnings():
-            warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+        with self.assertRaisesRegex(TypeError, cause):
             self.run_worker(handler, on_loop, kind)
         self.assertEqual((self.committed(), self.values(self.dead)), ([(position, "")], []))
 
@@ -97,14 +100,15 @@ class HandlerTest(Case):
 
             return handler
 
-        for function, cause in (generator, "generator"), (async_generator, "generator"), (coroutine, "not awaited"):
+        causes = {generator: "generator", async_generator: "generator", self.new_coroutine: "not awaited"}
+        for function, cause in causes.items():
             for kind in SERIAL, CONCURRENT, TRANSFORM:
                 with self.subTest(function.__name__, kind=kind):
                     self.assert_stops(returning(function), True, kind, cause)
                     self.assert_stops(decorated(returning(function)), True, kind, cause)
 
     def test_coroutine_stops_a_worker_without_a_loop(self):
-        for handler, kind in itertools.product([coroutine, decorated(coroutine)], [SERIAL, CONCURRENT, TRANSFORM]):
+        for handler, kind in itertools.product([coroutine, self.new_coroutine], [SERIAL, CONCURRENT, TRANSFORM]):
             with self.subTest(kind=kind):
                 self.assert_stops(handler, False, kind, "AsyncClient")
 

@@ -64,7 +64,7 @@ export class Leases {
     #closed = new AbortController();
     constructor(of, name) {
         this.#of = of;
-        this.policy = new ClaimPolicy({ maxKeptByProgram, workers: of.options.workers ?? 1, writeTimes: of.writeTimes });
+        this.policy = new ClaimPolicy({ maxKeptByProgram, workers: of.options.workers ?? 1, writeTimes: of.writeTimes, onGateway: of.onGateway });
         this.#members = new Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = path("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;

@@ -41,7 +41,7 @@ export function deadLetters(topic, record, origin, consumer, error) {
         encode(topic, new Uint8Array(), { headers: { ...short, "oncelog-error": reasonOf(error, 100) } }),
     ];
 }
-function reasonOf(error, maxLength) {
+export function reasonOf(error, maxLength) {
     try {
         return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");
     }

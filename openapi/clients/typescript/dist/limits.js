@@ -5,6 +5,8 @@ export async function askLimits(server, deadline, signal) {
     const capabilities = new Set(answer.capabilities);
     return {
         closesTopics: capabilities.has("streams"),
+        // Only a gateway has "done" without "streams", which is the older of the two on other servers.
+        isGateway: capabilities.has("done") && !capabilities.has("streams"),
         takesPositions: capabilities.has("positions"),
         releasesByGeneration: capabilities.has("release"),
         commitsWithin: capabilities.has("commit-within"),

@@ -2,7 +2,7 @@
 import { onAbort, reasonOf } from "./abort.js";
 import { Bell } from "./bell.js";
 import { blamesProducer } from "./errors.js";
-import { countFailure } from "./failures.js";
+import { countFailure, logStoredLetter } from "./failures.js";
 import { claimWaitMs } from "./leases.js";
 import { indexOf, isTopicChange, Pages, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
@@ -169,10 +169,11 @@ export class Partition {
         this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
         if (this.#reading && this.window.isHopeless(offset))
             await this.#reading; // only then is it known whether the window is full
-        const { delayMs, letters } = countFailure(of, { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) });
+        const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
+        const { delayMs, letters } = countFailure(of, failure);
         if (!letters)
             return this.#retryLater(offset, delayMs, error);
-        const stored = this.#giveUp(offset, letters, delayMs);
+        const stored = this.#giveUp(failure, letters, delayMs);
         if (saver.isBehind)
             await stored; // otherwise its place is free for another record meanwhile
     }
@@ -186,10 +187,12 @@ export class Partition {
             this.#wake(offset);
         });
     }
-    async #giveUp(offset, letters, delayMs) {
-        const { saver, offer } = this.#holder;
+    async #giveUp(failure, letters, delayMs) {
+        const { of, saver, offer } = this.#holder;
+        const { offset } = failure.record;
         this.#letters++;
         if (await saver.giveUp(this, offset, letters)) {
+            logStoredLetter(of, failure);
             this.window.giveUp(offset);
             saver.soon(this);
         }

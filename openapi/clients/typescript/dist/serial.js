@@ -5,7 +5,8 @@
 import { onAbort } from "./abort.js";
 import { Bell } from "./bell.js";
 import { Commits } from "./commits.js";
-import { countFailure, storeLetter } from "./failures.js";
+import { OncelogError } from "./errors.js";
+import { countFailure, logStoredLetter, storeLetter } from "./failures.js";
 import { Inbox } from "./inbox.js";
 import { claimWaitMs, Leases } from "./leases.js";
 import { readPage } from "./pages.js";
@@ -129,12 +130,21 @@ export class SerialWorker {
             return this.#leases.drop(lease);
         const alone = { ...page, records: [record], nextOffset: record.offset + 1, atEnd: false };
         const turn = { lease, page: alone, results: [], failures: failures + 1 };
-        const { delayMs, letters } = countFailure(this.#of, { partition: lease.partition, record, attempt: turn.failures, error });
+        const failure = { partition: lease.partition, record, attempt: turn.failures, error };
+        const { delayMs, letters } = countFailure(this.#of, failure);
         if (letters) {
             await storeLetter(letters, (letter) => commitInHalves(this.#commits, { ...turn, results: [letter] }, 1));
+            if (isCommitted(lease, record.offset))
+                logStoredLetter(this.#of, failure);
             this.#leases.drop(lease, alone.records.length > 0);
         }
         else
             this.#failing.set(turn, performance.now() + delayMs);
     }
+}
+/** If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored. */
+function isCommitted({ lost, position }, offset) {
+    if (lost instanceof OncelogError && lost.code === "offset-behind")
+        return lost.problem?.nextOffset === offset + 1;
+    return position > offset;
 }

@@ -1,21 +1,23 @@
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
+import { refuseReturnedGenerator } from "./generators.js";
 import { randomName, stringify } from "./json.js";
 import { askLimits } from "./limits.js";
 import { byteString, encode, partitionOf, route } from "./record.js";
 import { path } from "./server.js";
-/** Returns what a function sends with its transaction. */
-export async function collect(fill) {
+/** Returns what a function sends with its transaction. `subject` names that function in an error. */
+export async function collect(fill, subject = "the transaction's function") {
     const records = [];
     let open = true;
     try {
-        await fill({
+        const returned = await fill({
             send(topic, value, options = {}) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
                 records.push(encode(topic, value, options));
             },
         });
+        refuseReturnedGenerator(returned, subject);
         return records;
     }
     finally {

@@ -10,7 +10,7 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from inspect import CO_ITERABLE_COROUTINE, isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
 
 _NEEDS_LOOP = "the handler is async, so use AsyncClient instead of Client"
-_GENERATOR_ADVICE = "the worker does not iterate over it, so use a function without yield (in a transform, call tx.send)"
+_GENERATOR_ADVICE = "the worker does not iterate over it, so use a function without yield (a transform calls tx.send)"
 
 
 def check_handler(handler: Callable[..., object], has_loop: bool) -> None:

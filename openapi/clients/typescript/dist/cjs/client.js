@@ -5,6 +5,7 @@ exports.Client = void 0;
 const admin_js_1 = require("./admin.js");
 const backlog_js_1 = require("./backlog.js");
 const fence_js_1 = require("./fence.js");
+const generators_js_1 = require("./generators.js");
 const identities_js_1 = require("./identities.js");
 const pool_js_1 = require("./pool.js");
 const producer_js_1 = require("./producer.js");
@@ -104,16 +105,18 @@ class Client extends admin_js_1.Admin {
      * partition waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
      * If the handler keeps failing because its producer is fenced or has stopped, this rejects with the handler's error.
      */
-    work(topic, consumer, handler, options = {}) {
+    async work(topic, consumer, handler, options = {}) {
+        (0, generators_js_1.refuseGeneratorFunction)(handler, "the handler");
         const handle = async (record) => {
-            await handler(record);
+            (0, generators_js_1.refuseReturnedGenerator)(await handler(record), "the handler");
             return [];
         };
         return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: false }, handle, options);
     }
     /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */
-    transform(topic, consumer, handler, options = {}) {
-        const handle = (record) => (0, transaction_js_1.collect)((tx) => handler(record, tx));
+    async transform(topic, consumer, handler, options = {}) {
+        (0, generators_js_1.refuseGeneratorFunction)(handler, "the handler");
+        const handle = (record) => (0, transaction_js_1.collect)((tx) => handler(record, tx), "the handler");
         return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
     }
 }

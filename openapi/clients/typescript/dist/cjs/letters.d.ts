@@ -11,3 +11,4 @@ export declare function checkDeadLetterTopic(server: Server, topic: string, sign
  * partition for ever. So the second has only them and the record key, and the third is as short as can be.
  */
 export declare function deadLetters(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
+export declare function reasonOf(error: unknown, maxLength: number): string;

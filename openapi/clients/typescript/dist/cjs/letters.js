@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkDeadLetterTopic = checkDeadLetterTopic;
 exports.deadLetters = deadLetters;
+exports.reasonOf = reasonOf;
 // Dead letters: what a worker stores in place of a record that it gives up.
 const errors_js_1 = require("./errors.js");
 const record_js_1 = require("./record.js");

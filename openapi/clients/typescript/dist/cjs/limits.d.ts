@@ -2,6 +2,7 @@ import type { Deadline } from "./deadline.js";
 import type { Server } from "./server.js";
 export interface Limits {
     closesTopics: boolean;
+    isGateway: boolean;
     commitsWithin: boolean;
     takesPositions: boolean;
     releasesByGeneration: boolean;

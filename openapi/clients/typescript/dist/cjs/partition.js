@@ -172,10 +172,11 @@ class Partition {
         this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
         if (this.#reading && this.window.isHopeless(offset))
             await this.#reading; // only then is it known whether the window is full
-        const { delayMs, letters } = (0, failures_js_1.countFailure)(of, { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) });
+        const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(of, failure);
         if (!letters)
             return this.#retryLater(offset, delayMs, error);
-        const stored = this.#giveUp(offset, letters, delayMs);
+        const stored = this.#giveUp(failure, letters, delayMs);
         if (saver.isBehind)
             await stored; // otherwise its place is free for another record meanwhile
     }
@@ -189,10 +190,12 @@ class Partition {
             this.#wake(offset);
         });
     }
-    async #giveUp(offset, letters, delayMs) {
-        const { saver, offer } = this.#holder;
+    async #giveUp(failure, letters, delayMs) {
+        const { of, saver, offer } = this.#holder;
+        const { offset } = failure.record;
         this.#letters++;
         if (await saver.giveUp(this, offset, letters)) {
+            (0, failures_js_1.logStoredLetter)(of, failure);
             this.window.giveUp(offset);
             saver.soon(this);
         }

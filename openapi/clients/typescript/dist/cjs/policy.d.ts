@@ -16,6 +16,7 @@ export interface PolicyParameters {
     /** The usual size limit for the response to a claim. */
     minClaimBytes?: number;
     writeTimes?: WriteTimes;
+    onGateway?: boolean | undefined;
 }
 /**
  * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
@@ -33,7 +34,7 @@ export declare class ClaimPolicy {
     #private;
     /** How many idle partitions this worker may keep. */
     readonly maxKept: number;
-    constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes }: PolicyParameters);
+    constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes, onGateway }: PolicyParameters);
     /**
      * Returns how many partitions the next claim asks for, and how many records in all of them together.
      *
@@ -67,6 +68,11 @@ export declare class ClaimPolicy {
     notePage(now: number, partition: number, ms: number): void;
     /** Notes how long the handler took for a page. A concurrent worker's calls run in parallel, so each counts as a page. */
     noteHandlerTime(ms: number): void;
-    /** Notes how long a successful commit or transaction took. */
+    /**
+     * Notes how long a successful commit or transaction took.
+     *
+     * A gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that wrote as often as it
+     * does to a local disk would get less done with nearby brokers than with distant ones.
+     */
     noteWrite(now: number, ms: number): void;
 }

@@ -8,6 +8,7 @@ exports.SerialWorker = void 0;
 const abort_js_1 = require("./abort.js");
 const bell_js_1 = require("./bell.js");
 const commits_js_1 = require("./commits.js");
+const errors_js_1 = require("./errors.js");
 const failures_js_1 = require("./failures.js");
 const inbox_js_1 = require("./inbox.js");
 const leases_js_1 = require("./leases.js");
@@ -132,9 +133,12 @@ class SerialWorker {
             return this.#leases.drop(lease);
         const alone = { ...page, records: [record], nextOffset: record.offset + 1, atEnd: false };
         const turn = { lease, page: alone, results: [], failures: failures + 1 };
-        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, { partition: lease.partition, record, attempt: turn.failures, error });
+        const failure = { partition: lease.partition, record, attempt: turn.failures, error };
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, failure);
         if (letters) {
             await (0, failures_js_1.storeLetter)(letters, (letter) => (0, results_js_1.commitInHalves)(this.#commits, { ...turn, results: [letter] }, 1));
+            if (isCommitted(lease, record.offset))
+                (0, failures_js_1.logStoredLetter)(this.#of, failure);
             this.#leases.drop(lease, alone.records.length > 0);
         }
         else
@@ -142,3 +146,9 @@ class SerialWorker {
     }
 }
 exports.SerialWorker = SerialWorker;
+/** If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored. */
+function isCommitted({ lost, position }, offset) {
+    if (lost instanceof errors_js_1.OncelogError && lost.code === "offset-behind")
+        return lost.problem?.nextOffset === offset + 1;
+    return position > offset;
+}

@@ -19,7 +19,7 @@ export interface WorkOptions {
     member?: string;
     /** How long after a crash others get the worker's partition, from 1 second to 1 hour. Default: 30 000. */
     leaseMs?: number;
-    /** The most records that are committed at once, and so may come again after a crash. Default: 1000. */
+    /** The most records that are committed at once, and so may come again after a crash, also on a gateway. Default: 1000. */
     maxRecords?: number;
     /** The wait after a record's first failure. It doubles up to a minute. Default: 1000. */
     retryDelayMs?: number;
@@ -59,6 +59,8 @@ export interface Subscription {
     maxRecords: number;
     pageLimits: PageLimits;
     writeTimes: WriteTimes;
+    /** The server keeps its records in Kafka. */
+    onGateway?: boolean;
     /** The server checks a cursor in commits; those before oncelog 0.9 refuse one. */
     commitsWithin?: boolean;
     /** The server accepts `keep` in claims and `after` in commits; those before oncelog 0.10 refuse them. */

@@ -35,8 +35,8 @@ export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
     send(topic: string, value: unknown, options?: SendOptions): void;
 }
-/** Returns what a function sends with its transaction. */
-export declare function collect(fill: (tx: Transaction) => unknown): Promise<Outgoing[]>;
+/** Returns what a function sends with its transaction. `subject` names that function in an error. */
+export declare function collect(fill: (tx: Transaction) => unknown, subject?: string): Promise<Outgoing[]>;
 interface TransactOptions {
     deadline: number;
     idempotencyKey?: string | undefined;

@@ -5,22 +5,24 @@ exports.collect = collect;
 exports.sendableKey = sendableKey;
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 const errors_js_1 = require("./errors.js");
+const generators_js_1 = require("./generators.js");
 const json_js_1 = require("./json.js");
 const limits_js_1 = require("./limits.js");
 const record_js_1 = require("./record.js");
 const server_js_1 = require("./server.js");
-/** Returns what a function sends with its transaction. */
-async function collect(fill) {
+/** Returns what a function sends with its transaction. `subject` names that function in an error. */
+async function collect(fill, subject = "the transaction's function") {
     const records = [];
     let open = true;
     try {
-        await fill({
+        const returned = await fill({
             send(topic, value, options = {}) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
                 records.push((0, record_js_1.encode)(topic, value, options));
             },
         });
+        (0, generators_js_1.refuseReturnedGenerator)(returned, subject);
         return records;
     }
     finally {

@@ -87,6 +87,7 @@ async function prepare(of, transforms) {
         // Every server that releases by generation accepts it.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
+        of.onGateway = limits.isGateway;
         of.takesPositions = limits.takesPositions;
         of.releasesByGeneration = limits.releasesByGeneration;
         of.commitsWithin = limits.commitsWithin;

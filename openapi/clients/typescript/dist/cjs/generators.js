@@ -1,0 +1,32 @@
+"use strict";
+// Recognises a generator in place of a plain function. Calling it runs none of its body, so the call would look like a success.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.GeneratorError = void 0;
+exports.refuseGeneratorFunction = refuseGeneratorFunction;
+exports.refuseReturnedGenerator = refuseReturnedGenerator;
+/** The mistake would affect every record, so it stops a worker instead of counting as a failed attempt. */
+class GeneratorError extends TypeError {
+    constructor(cause) {
+        super(`${cause}; the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)`);
+    }
+}
+exports.GeneratorError = GeneratorError;
+/**
+ * Throws for a generator function, which `subject` names. Checking only the result would miss one that throws while it
+ * destructures its parameters.
+ */
+function refuseGeneratorFunction(callback, subject) {
+    if (Object.prototype.toString.call(callback).endsWith("GeneratorFunction]"))
+        throw new GeneratorError(`${subject} is a generator function`);
+}
+/**
+ * Throws if a function has returned a generator, as a wrapper of a generator function does. It goes by the methods, because
+ * compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
+ */
+function refuseReturnedGenerator(returned, subject) {
+    if (typeof returned !== "object" || returned === null)
+        return;
+    const hasMethod = (name) => name in returned && typeof Reflect.get(returned, name) === "function";
+    if (["next", "throw", "return"].every(hasMethod))
+        throw new GeneratorError(`${subject} has returned a generator`);
+}
