@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"math"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/oncelog/oncelog/server/internal/match"
@@ -64,4 +67,70 @@ func TestSearchEndsWithItsRequest(t *testing.T) {
 				c.Searched, count, err)
 		}
 	}
+}
+
+// A bufferSink collects a response that is not streamed.
+type bufferSink struct{ bytes.Buffer }
+
+func (*bufferSink) Begun() bool           { return false }
+func (s *bufferSink) Push(b []byte) error { return s.Send(b) }
+
+func (s *bufferSink) Send(b []byte) error {
+	_, err := s.Write(b)
+	return err
+}
+
+// The records of two batches have their offsets as values, and the odd ones have a key.
+func TestPageThatStartsWithinABatch(t *testing.T) {
+	t.Parallel()
+	const first, perBatch, end = 100, 6, 112
+	var recs store.Records
+	for base := int64(first); base < end; base += perBatch {
+		var b batch.Builder
+		for offset := base; offset < base+perBatch; offset++ {
+			key := [][]byte{nil, []byte("odd")}[offset%2]
+			b.Add(&batch.Record{Key: key, Value: fmt.Append(nil, offset), ValueForm: batch.FormJSON, Timestamp: batch.NoTimestamp})
+		}
+
+		stored := store.StoredBatch{Bytes: b.Encode().Bytes}
+		stored.BaseOffset, stored.LastOffset = base, base+perBatch-1
+		recs.Batches = append(recs.Batches, stored)
+	}
+
+	for from := int64(first); from < first+perBatch; from++ {
+		for _, q := range []Selection{{Limit: 2}, {Limit: 100}, {Limit: 3, Filter: &match.Filter{Key: []byte("odd")}}} {
+			var want []string
+			for offset := from; offset < end && len(want) < q.Limit; offset++ {
+				if q.Filter == nil || offset%2 == 1 {
+					want = append(want, fmt.Sprint(offset, "=", offset))
+				}
+			}
+
+			q.MaxBytes = math.MaxInt
+			if got := offsetsAndValues(t, Part{From: from, Stored: recs}, q); !slices.Equal(got, want) {
+				t.Errorf("from %d with %+v: got %q, want %q", from, q, got, want)
+			}
+		}
+	}
+}
+
+// offsetsAndValues selects and writes a page, and returns its records as OFFSET=VALUE.
+func offsetsAndValues(t *testing.T, p Part, q Selection) (records []string) {
+	t.Helper()
+	var err error
+	if p.Cut, err = CutRecords(t.Context(), &p.Stored, p.From, q, math.MaxInt); err != nil {
+		t.Fatal(err)
+	}
+
+	var response bufferSink
+	w := NewWriter(&response, MediaJSON, "")
+	defer w.Close()
+	if err := w.List(&p); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, m := range regexp.MustCompile(`"offset":(\d+).*?"value":(\d+)`).FindAllStringSubmatch(response.String(), -1) {
+		records = append(records, m[1]+"="+m[2])
+	}
+	return records
 }
