@@ -49,6 +49,28 @@ func TestScenariosAreListed(t *testing.T) {
 	}
 }
 
+// TestPackagesAreListedOrMarked: a package that other modules can import is either in the Go guide's list, or calls
+// itself an implementation detail.
+func TestPackagesAreListedOrMarked(t *testing.T) {
+	_, list, _ := strings.Cut(read(t, "go.md"), "\n## Packages\n")
+	list, _, _ = strings.Cut(list, "\n## ")
+
+	isMarked := map[string]bool{}
+	isProgram := regexp.MustCompile(`(?m)^package main$`).MatchString
+	walkGoFiles(t, func(file, source string) {
+		isLibrary := !strings.HasPrefix(file, "cmd/") && !isProgram(source)
+		if isLibrary && !strings.HasSuffix(file, "_test.go") && !strings.Contains(file, "/internal/") {
+			isMarked[path.Dir(file)] = isMarked[path.Dir(file)] || strings.Contains(source, "an implementation detail of oncelog")
+		}
+	})
+
+	for name, marked := range isMarked {
+		if listed := strings.Contains(list, "`"+name+"`"); listed == marked {
+			t.Errorf("%s: listed in go.md: %t, an implementation detail: %t, want exactly one", name, listed, marked)
+		}
+	}
+}
+
 // TestNoLinksToUnpublishedRepository checks that no tracked file uses the Go module's path as an address to
 // visit or install from. The project is not published there, so a user would find nothing, or a stranger's code.
 func TestNoLinksToUnpublishedRepository(t *testing.T) {
@@ -81,21 +103,32 @@ func testFunctions(t *testing.T) map[string]bool {
 	t.Helper()
 	found := map[string]bool{}
 	function := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w*)\(`)
+	walkGoFiles(t, func(file, source string) {
+		if !strings.HasSuffix(file, "_test.go") {
+			return
+		}
+		for _, m := range function.FindAllStringSubmatch(source, -1) {
+			found[path.Dir(file)+"."+m[1]] = true
+		}
+	})
+	return found
+}
+
+// walkGoFiles calls visit with the path and the content of each Go file in the repository.
+func walkGoFiles(t *testing.T, visit func(file, source string)) {
+	t.Helper()
 	err := fs.WalkDir(os.DirFS(".."), ".", func(file string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
 		case d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules"):
 			return fs.SkipDir
-		case strings.HasSuffix(file, "_test.go"):
-			for _, m := range function.FindAllStringSubmatch(read(t, "../"+file), -1) {
-				found[path.Dir(file)+"."+m[1]] = true
-			}
+		case strings.HasSuffix(file, ".go"):
+			visit(file, read(t, "../"+file))
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return found
 }
