@@ -48,11 +48,17 @@ func manualPages(t *testing.T) []string {
 // anchorsOf returns the anchors of a page's headings, as GitHub names them.
 func anchorsOf(t *testing.T, file string) map[string]bool {
 	t.Helper()
-	heading, punctuation := regexp.MustCompile(`(?m)^#+ (.*)`), regexp.MustCompile(`[^\w -]`)
+	heading := regexp.MustCompile(`(?m)^#+ (.*)`)
 	anchors := map[string]bool{}
 	for _, m := range heading.FindAllStringSubmatch(read(t, file), -1) {
-		words := punctuation.ReplaceAllString(strings.ToLower(m[1]), "")
-		anchors[strings.ReplaceAll(words, " ", "-")] = true
+		anchors[anchorOf(m[1])] = true
 	}
 	return anchors
+}
+
+var punctuation = regexp.MustCompile(`[^\w -]`)
+
+func anchorOf(heading string) string {
+	words := punctuation.ReplaceAllString(strings.ToLower(heading), "")
+	return strings.ReplaceAll(words, " ", "-")
 }

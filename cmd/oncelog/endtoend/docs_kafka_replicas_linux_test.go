@@ -21,7 +21,7 @@ kafka-reassign-partitions.sh() { bash "$kafka" tool org.apache.kafka.tools.reass
 kafka-configs.sh() { bash "$kafka" tool kafka.admin.ConfigCommand "$@"; }
 `
 
-// The changelog says how to find and repair a topic that an older gateway has created with two replicas.
+// An advisory says how to find and repair a topic that an older gateway has created with two replicas.
 //
 // The test is not parallel. The recipe describes all topics of the cluster, and Kafka's tool fails if another test
 // deletes one of them meanwhile.
@@ -39,7 +39,7 @@ func TestKafkaRecipeRepairsATopicWithTwoReplicas(t *testing.T) {
 	k.createTopics(g, 1, healthy)
 	g.appendTexts(affected, "a", "b")
 
-	_, section, _ := strings.Cut(testkit.Pages(t)["CHANGELOG"], "# If a gateway created topics while a broker stopped")
+	_, section, _ := strings.Cut(testkit.Pages(t)["advisories"], "# A gateway created topics with too few replicas")
 	blocks := shellBlock.FindAllStringSubmatch(section, 4)
 	find, reassign, verify, configure := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
 
