@@ -43,7 +43,7 @@ func run(file string) error {
 	for _, b := range project.Builds {
 		// .ci/trial-release sets these two environment variables itself when it builds without GoReleaser, so
 		// the configuration must not differ from them.
-		if !slices.Equal(b.Env, []string{"CGO_ENABLED=0", "GOTOOLCHAIN=go1.27.3"}) {
+		if !slices.Equal(b.Env, []string{"CGO_ENABLED=0", "GOTOOLCHAIN=go1.27.5"}) {
 			return fmt.Errorf("build %s: the environment is %q", b.ID, b.Env)
 		}
 

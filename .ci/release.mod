@@ -2,7 +2,7 @@ module github.com/oncelog/oncelog/ci-release
 
 go 1.26.1
 
-toolchain go1.27.3
+toolchain go1.27.5
 
 tool github.com/goreleaser/goreleaser/v2
 

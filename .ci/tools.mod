@@ -2,7 +2,7 @@ module github.com/oncelog/oncelog/ci-tools
 
 go 1.26.0
 
-toolchain go1.27.3
+toolchain go1.27.5
 
 tool (
 	github.com/golangci/golangci-lint/v2/cmd/golangci-lint

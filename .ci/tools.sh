@@ -2,9 +2,9 @@
 # The Go tools of .ci/run and .ci/trial-release. They are pinned in .ci/tools.mod and .ci/release.mod, and
 # built once into a cache folder.
 
-# Releases are built with this Go, because the standard library before 1.26.10 has vulnerabilities that an
-# HTTP server reaches.
-release_go=go1.27.3
+# Releases are built with this Go, which should be the latest patch release. Older ones have vulnerabilities
+# that an HTTP server reaches.
+release_go=go1.27.5
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/oncelog-ci
 
