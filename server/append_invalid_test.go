@@ -522,7 +522,7 @@ func TestBadQueries(t *testing.T) {
 		p + "/records?waitMs=-1":               "waitMs",
 		p + "/records?values=text":             "values",
 		p + "/records?offset=":                 "offset",
-		p + "/records?offset=-0":               "offset",
+		p + "/records?offset=-00":              "offset",
 		p + "/records?offset=--1":              "offset",
 		p + "/records?offset=1.0":              "offset",
 		p + "/records?offset=9007199254740992": "offset",

@@ -71,7 +71,12 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 	return q
 }
 
+// addError records what is wrong with a parameter. An empty value usually comes from an unset variable, which the
+// sender would not suspect from the rule alone, so the error then says that too.
 func (q *queryParser) addError(name, detail string) {
+	if p, ok := q.findParam(name); ok && p.value == "" && strings.HasPrefix(detail, "must be ") {
+		detail = "is empty, but " + detail
+	}
 	q.errs = append(q.errs, openapi.MemberError{Pointer: name, Detail: detail})
 }
 
@@ -97,6 +102,17 @@ func (q *queryParser) stringParam(name string) (string, bool) {
 	}
 	p.consumed = true
 	return p.value, true
+}
+
+// continuationParam is stringParam for a cursor or a page token, which the client takes from an earlier response. It
+// records an error for an empty value, which a loop sends if it has no response yet. Starting at the beginning instead
+// would repeat everything for a client that has lost its position.
+func (q *queryParser) continuationParam(name string) (string, bool) {
+	v, ok := q.stringParam(name)
+	if ok && v == "" {
+		q.addError(name, "is empty; leave it out until a response has given you one")
+	}
+	return v, v != ""
 }
 
 // repeatedParam returns all values of a repeatable parameter, and marks them as consumed.
@@ -185,7 +201,7 @@ const (
 // page, or "" for the first page.
 func (q *queryParser) parsePagination(tokenPrefix string) (limit int, after string) {
 	limit = int(q.intParam("limit", defaultPageSize, 1, maxPageSize))
-	token, ok := q.stringParam("pageToken")
+	token, ok := q.continuationParam("pageToken")
 	if !ok {
 		return limit, ""
 	}

@@ -176,7 +176,23 @@ func TestReadFromTime(t *testing.T) {
 		}
 	}
 
-	for _, bad := range []string{"from=x", "from=17", "from=2026-01-02", "from=-0", "from=", "from=earliest&offset=3"} {
+	for _, bad := range []string{"from=x", "from=17", "from=2026-01-02", "from=-00", "from=", "from=earliest&offset=3"} {
 		e.unchecked().get(p + "/records?" + bad).wantProblem(malformed)
+	}
+}
+
+func TestReadOfTheLastZeroRecords(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	p := e.createTopic("t")
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":1},{"value":2}]}`).wantStatus(200)
+
+	for _, path := range []string{p + "/records?offset=-0", p + "/records?from=-0", "/topics/t/records?from=-0"} {
+		if got := decodeBody[map[string]any](e.get(path).wantStatus(200)); len(got["records"].([]any)) != 0 {
+			t.Errorf("%s: got %v, want no records", path, got)
+		}
+	}
+	if got := e.claim(`"m","from":"-0"`); len(got) != 0 {
+		t.Errorf("a new consumer got the claims %+v, want none", got)
 	}
 }

@@ -107,7 +107,7 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 		filter:      q.parseRecordFilter(),
 	}
 
-	cursor, hasCursor := q.stringParam("cursor")
+	cursor, hasCursor := q.continuationParam("cursor")
 	until, hasUntil := q.stringParam("until")
 	if _, both := q.findParam("from"); both && hasCursor {
 		q.addError("cursor", "and from cannot be given together")
@@ -147,8 +147,12 @@ func (q *exportRequest) parseUntilParam(until string) (err error) {
 	}
 
 	if _, err := codec.ParseCursor("until", until); err != nil {
-		return problem.Malformed("until",
-			"must be the whole cursor of a read or an export, or a time with its zone, such as 2026-01-02T03:04:05Z")
+		const rule = "must be the whole cursor of a read or an export, or a time with its zone, " +
+			"such as 2026-01-02T03:04:05Z"
+		if until == "" {
+			return problem.Malformed("until", "is empty, but "+rule)
+		}
+		return problem.Malformed("until", rule)
 	}
 	q.until, err = parseTopicCursor("until", until)
 	return err

@@ -37,7 +37,8 @@ type Cursor struct {
 }
 
 // The first byte of an encoded cursor is its format version. That byte also ensures that a cursor's text is
-// never all digits, so it cannot be mistaken for an offset.
+// never all digits, so it cannot be mistaken for an offset. "oncelog consume" reads the offsets from the versions that
+// it knows, so a change to the layout needs a new version.
 const (
 	// cursorVersionUntimed is the cursor format without the LastArrivalMs timestamp. Servers in front of Kafka
 	// issue only this format, so that servers of older releases can parse their cursors.
@@ -97,6 +98,10 @@ func (c *Cursor) appendEncoded(to []byte) []byte {
 // ParseCursor parses the text form of a cursor. paramName names the query parameter or header in the error
 // message.
 func ParseCursor(paramName, text string) (*Cursor, error) {
+	if text == "" {
+		return nil, problem.Malformed(paramName, "is empty, but must be a cursor that a read has given")
+	}
+
 	const headerLen, checksumLen = 1 + 8 + 4, 4
 	errInvalid := problem.Malformed(paramName, "is not what a read has given, or not the whole of it")
 	if len(text) > maxCursorBytes {
