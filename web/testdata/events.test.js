@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { keyText } from "../static/status/events.js";
+import { headersText, keyText } from "../static/status/events.js";
 
 test("ordinary keys are shown as they are", () => {
   for (const key of ["anna", "anna lee", "Zoë", '{"id":17}']) {
@@ -17,4 +17,11 @@ test("keys that would look like another key are shown as JSON strings", () => {
     assert.equal(keyText({ key }), want);
   }
   assert.equal(keyText({ keyBase64: btoa("anna ") }), '"anna "');
+});
+
+test("an empty key or header is not shown like a missing one", () => {
+  assert.equal(keyText({ key: "" }), '""');
+  assert.equal(keyText({ keyBase64: "" }), '""');
+  assert.notEqual(keyText({ key: '""' }), '""');
+  assert.equal(headersText({ headers: [{ name: "a", value: "" }, { name: "", value: "b" }] }), 'a: "" · "": b');
 });

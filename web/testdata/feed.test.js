@@ -99,3 +99,21 @@ test("the feed ends after a 401, and tells an expired JWT from other tokens", as
     assert.deepEqual(states, [expected]);
   }
 });
+
+test("an error in the page's own code does not count as an outage", async (t) => {
+  globalThis.document = Object.assign(new EventTarget(), { hidden: false });
+  t.mock.method(console, "error", () => {});
+  t.mock.method(globalThis, "setTimeout", (run, ms) => ms < 10_000 && setImmediate(run));
+  const responses = [new Response(sample), new Response("data: <html>\n\n"), null, new Response("", { status: 403 })];
+  t.mock.method(globalThis, "fetch", async () => responses.shift() ?? Promise.reject(new TypeError("Failed to fetch")));
+  t.mock.method(globalThis, "clearTimeout", () => {});
+
+  const states = [];
+  await follow((kind, state) => {
+    if (kind !== "state") {
+      throw new TypeError("undefined is not a function");
+    }
+    states.push(state);
+  });
+  assert.deepEqual(states, ["failed", "broken", "broken", "forbidden"]);
+});

@@ -38,6 +38,8 @@ type page struct {
 	// allowFailedRequests tolerates the console errors that browsers log for failed connections and for statuses above
 	// 399. It applies to the whole test, because the first such error may come before openPage returns.
 	allowFailedRequests atomic.Bool
+	// allowScriptErrors tolerates the exceptions and console errors that occur after it is set.
+	allowScriptErrors atomic.Bool
 
 	mu       sync.Mutex
 	faults   []string
@@ -113,9 +115,12 @@ func newPageServer(t *testing.T, flags ...string) *serverProcess {
 func (p *page) watch(event any) {
 	switch e := event.(type) {
 	case *runtime.EventExceptionThrown:
-		p.addFault("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
+		if !p.allowScriptErrors.Load() {
+			p.addFault("exception: %s %+v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
+		}
 	case *runtime.EventConsoleAPICalled:
-		if e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning {
+		isComplaint := e.Type == runtime.ConsoleAPICalledTypeError || e.Type == runtime.ConsoleAPICalledTypeWarning
+		if isComplaint && !p.allowScriptErrors.Load() {
 			p.addFault("console: %s %s", e.Type, e.Args[0].Value)
 		}
 	case *log.EventEntryAdded:

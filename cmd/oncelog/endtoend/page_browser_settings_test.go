@@ -1,9 +1,13 @@
 package endtoend
 
 import (
+	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestPageIgnoresTheBrowsersClock(t *testing.T) {
@@ -34,4 +38,64 @@ func TestPageKeepsRecordsFromTranslation(t *testing.T) {
 	if len(translatable) > 0 {
 		t.Errorf("a browser may translate %q, want no part of the record", translatable)
 	}
+}
+
+func TestPageWorksInAnOlderBrowser(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	sender := g.newManualProducer("orders", 0)
+	sender.mustSend(1, 0, paidOrderJSON)
+	sender.wantRefused(producer.CodeProducerFenced, 0, 1, paidOrderJSON)
+
+	p := openPage(t, g)
+	p.reloadWith(`delete AbortSignal.any; delete Map.groupBy; delete Element.prototype.checkVisibility`)
+	p.visit("#/topics/orders", "orders – oncelog")
+	p.waitUntil(`document.querySelector(".record-value") !== null`)
+	p.visit("#/producers/0", "Producer 0 – oncelog")
+	p.waitForText(`[aria-label="Refused batches"]`, "fenced")
+
+	if eval[bool](p, `!document.getElementById("script-error").hidden`) {
+		t.Errorf("the page says %q, want no script error", p.text("#script-error"))
+	}
+}
+
+func TestPageDoesNotBlameTheServerForItsOwnErrors(t *testing.T) {
+	for name, missing := range map[string]string{
+		"at the start":  "Object.hasOwn",
+		"in a request":  "window.TextDecoderStream",
+		"in a view":     "Array.prototype.toReversed",
+		"in the stream": "Object.fromEntries",
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newPageServer(t)
+			g.createTopic("orders", 1, openapi.TopicConfig{})
+
+			p := openPage(t, g)
+			eval[chromedp.Void](p, `location.hash = "#/topics/orders/0"`)
+			p.allowScriptErrors.Store(true)
+			p.reloadWith("delete " + missing)
+			p.waitUntil(`/page has failed/.test(document.body?.innerText)`)
+			p.saveScreenshot("script-error " + name)
+
+			if text := eval[string](p, "document.body.innerText"); strings.Contains(text, "not responding") {
+				t.Errorf("the page says %q, want no word of an outage", text)
+			}
+		})
+	}
+}
+
+func TestPageTellsAnEmptyKeyFromNone(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	sendTraced(t, g, "POST", "/topics/orders/partitions/0/batches",
+		`{"records":[{"value":1},{"key":"","value":2,"headers":[{"name":"trace","value":""}]}]}`,
+		"append", "", "Content-Type: application/json")
+
+	p := openPage(t, g)
+	p.visit("#/topics/orders", "orders – oncelog")
+	p.waitUntil(`[...document.querySelectorAll(".record-key")].map((e) => e.textContent).join() === '"",'`)
+	p.click(".records summary")
+	p.waitForText(".record-more", `Record key: ""`)
+	p.waitForText(".record-more", `trace: ""`)
+	p.saveScreenshot("empty-key")
 }

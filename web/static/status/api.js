@@ -1,6 +1,6 @@
 // Requests to the server.
 
-import { fetchText } from "./silence.js";
+import { ConnectionError, fetchText } from "./silence.js";
 import { storedText } from "./storage.js";
 
 /** The path of the server without the last slash: "", or "/log" behind a proxy. */
@@ -27,6 +27,7 @@ export function credentials() {
 export class Problem extends Error {
   constructor(body) {
     super(body.detail || body.title);
+    this.name = "Problem";
     this.code = body.code ?? "";
   }
 }
@@ -48,10 +49,8 @@ export async function send(method, url, body, signal, fields = {}) {
   try {
     return await fetchText(root + url, { method, body, headers, signal, cache: "no-store" });
   } catch (error) {
-    if (signal?.aborted) {
-      throw error;
-    }
-    throw noAnswer();
+    signal?.throwIfAborted();
+    throw error instanceof ConnectionError ? noAnswer() : error;
   }
 }
 

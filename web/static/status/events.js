@@ -18,14 +18,31 @@ const header = (record, names) => record.headers.find((x) => names.includes(x.na
 const invisible = /[\p{Cc}\u200b]|[^\S ]/gu;
 
 /**
- * Returns the key of a record for display; "" if it has none. A key that could be mistaken for another one, such as
- * "anna " for "anna", is shown as a JSON string.
+ * Returns the key of a record for display; "" if it has none.
  * @param {StoredRecord} record
  * @returns {string}
  */
 export function keyText({ key, keyBase64 }) {
-  const text = key ?? (keyBase64 === undefined ? "" : textOf(bytesOf(keyBase64)) ?? keyBase64);
-  const isAmbiguous = /^[ "]| $| {2}/.test(text) || text.search(invisible) >= 0;
+  const text = key ?? (keyBase64 === undefined ? undefined : textOf(bytesOf(keyBase64)) ?? keyBase64);
+  return text === undefined ? "" : quoteIfAmbiguous(text);
+}
+
+/**
+ * Returns the headers of a record for display.
+ * @param {StoredRecord} record
+ * @returns {string}
+ */
+export function headersText({ headers }) {
+  return headers.map(({ name, value }) => `${name === "" ? '""' : name}: ${value === "" ? '""' : value}`).join(" · ");
+}
+
+/**
+ * Returns a key as a JSON string if it could be mistaken for another one or for none, such as "anna " or "".
+ * @param {string} text
+ * @returns {string}
+ */
+function quoteIfAmbiguous(text) {
+  const isAmbiguous = /^$|^[ "]| $| {2}/.test(text) || text.search(invisible) >= 0;
   if (!isAmbiguous) {
     return text;
   }

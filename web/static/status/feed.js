@@ -1,10 +1,10 @@
 // The page's feed of samples and status reports, from GET /events.
 
 import { credentials, root } from "./api.js";
-import { fetchWithIdleTimeout } from "./silence.js";
+import { ConnectionError, fetchWithIdleTimeout } from "./silence.js";
 
 /** @typedef {(kind: string, value: unknown) => void} Listener */
-/** @typedef {"polled" | "broken" | "unauthenticated" | "expired" | "forbidden"} Outcome why a connection has ended */
+/** @typedef {"polled" | "broken" | "failed" | "unauthenticated" | "expired" | "forbidden"} Outcome why a connection has ended */
 
 const idleTimeoutMs = 15_000; // A healthy server sends a sample every second.
 const pollIntervalMs = 10_000;
@@ -12,7 +12,8 @@ const maxBackoffMs = 5000;
 
 /**
  * Follows the server. It calls the listener with "sample" or "status" and the event, and with "state" and "live",
- * "broken", "unauthenticated", "expired" or "forbidden". It returns after any of the last three.
+ * "broken", "failed", "unauthenticated", "expired" or "forbidden". It returns after any of the last three. "broken" means
+ * that the server is not responding, and "failed" that a script of the page has thrown an error.
  *
  * A browser opens at most six HTTP/1.1 connections to a server, so six streams would keep a seventh tab from loading.
  * A hidden tab therefore polls: it disconnects as soon as it is up to date. Every connection resumes with
@@ -35,7 +36,7 @@ export async function follow(listener) {
     const received = new Set();
     for await (const { id, event = "sample", data } of parseEvents(chunks)) {
       lastEventID = id ?? lastEventID;
-      listener(event, JSON.parse(data));
+      listener(event, parseEventData(data));
       received.add(event);
       // A server whose checks hang still repeats its last status on each connection. Only a new sample shows that
       // the status is current.
@@ -55,7 +56,7 @@ export async function follow(listener) {
     if (lastEventID !== "") {
       headers["Last-Event-ID"] = lastEventID;
     }
-    const outcome = await fetchWithIdleTimeout(`${root}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(() => "broken");
+    const outcome = await fetchWithIdleTimeout(`${root}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
     if (outcome !== "polled") {
       listener("state", outcome);
     }
@@ -63,6 +64,30 @@ export async function follow(listener) {
       return;
     }
     await pause(document.hidden ? pollIntervalMs : Math.min(1000 * failures++, maxBackoffMs));
+  }
+}
+
+/**
+ * @param {unknown} error
+ * @returns {Outcome}
+ */
+function outcomeOfError(error) {
+  if (error instanceof ConnectionError) {
+    return "broken";
+  }
+  console.error(error);
+  return "failed";
+}
+
+/**
+ * @param {string} data
+ * @returns {unknown}
+ */
+function parseEventData(data) {
+  try {
+    return JSON.parse(data);
+  } catch (cause) {
+    throw new ConnectionError("An event is not from an oncelog server", { cause });
   }
 }
 

@@ -33,7 +33,7 @@ export function keepFocusIn(root) {
       return;
     }
     // A visible element loses the focus if its row is moved within a list.
-    const target = focused.checkVisibility() ? focused : successor(ancestors) ?? root.querySelector("h1") ?? root;
+    const target = isRendered(focused) ? focused : successor(ancestors) ?? root.querySelector("h1") ?? root;
     if (target !== active) {
       if (target !== focused) {
         target.tabIndex = -1;
@@ -41,6 +41,15 @@ export function keepFocusIn(root) {
       target.focus({ preventScroll: true });
     }
   }).observe(root, { subtree: true, childList: true, attributeFilter: ["hidden"] });
+}
+
+/**
+ * Tells whether an element is in the document and not hidden.
+ * @param {HTMLElement} element
+ * @returns {boolean}
+ */
+function isRendered(element) {
+  return element.checkVisibility?.() ?? element.getClientRects().length > 0; // Safari before 17.4 lacks the first
 }
 
 /**
@@ -61,7 +70,7 @@ function ancestorsOf(element, root) {
  * @returns {HTMLElement | undefined}
  */
 function successor(ancestors) {
-  for (const { element, index } of ancestors.filter((a) => a.element.checkVisibility())) {
+  for (const { element, index } of ancestors.filter((a) => isRendered(a.element))) {
     if (element.matches("ol, ul") && element.childElementCount > 0) {
       return /** @type {HTMLElement} */ (element.children[Math.min(index, element.childElementCount - 1)]);
     }

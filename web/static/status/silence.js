@@ -3,6 +3,21 @@
 
 import { noteResponseTime } from "./server-clock.js";
 
+/** The failure of a connection. Every other error of a request is a fault of the page, and must not be blamed on the server. */
+export class ConnectionError extends Error {}
+
+/**
+ * Waits for an operation of the network, and throws a ConnectionError if it fails.
+ * @template T
+ * @param {Promise<T>} operation
+ * @returns {Promise<T>}
+ */
+function overNetwork(operation) {
+  return operation.catch((cause) => {
+    throw new ConnectionError("The connection has failed", { cause });
+  });
+}
+
 /**
  * Sends a request and passes its response to read. The request is aborted when read returns, or when nothing has
  * arrived for limitMs. Each chunk restarts the timeout, so a large response can take its time on a slow link.
@@ -24,7 +39,7 @@ export async function fetchWithIdleTimeout(url, options, limitMs, read) {
     while (reader !== undefined) {
       clearTimeout(timer);
       timer = setTimeout(abort, limitMs);
-      const { value, done } = await reader.read();
+      const { value, done } = await overNetwork(reader.read());
       if (done) {
         return;
       }
@@ -33,11 +48,17 @@ export async function fetchWithIdleTimeout(url, options, limitMs, read) {
   }
 
   try {
-    const signal = options.signal ? AbortSignal.any([options.signal, controller.signal]) : controller.signal;
-    const response = await fetch(url, { ...options, signal });
+    // Safari before 17.4 cannot combine two signals into one.
+    options.signal?.addEventListener("abort", abort);
+    if (options.signal?.aborted) {
+      abort();
+    }
+
+    const response = await overNetwork(fetch(url, { ...options, signal: controller.signal }));
     noteResponseTime(response);
     return await read(response, chunks(response));
   } finally {
+    options.signal?.removeEventListener("abort", abort);
     clearTimeout(timer);
     abort();
   }
@@ -54,8 +75,8 @@ const readIdleTimeoutMs = 30_000;
  */
 export async function fetchText(url, options) {
   if (options.method !== "GET") {
-    const response = await fetch(url, options);
-    return { ok: response.ok, text: await response.text() };
+    const response = await overNetwork(fetch(url, options));
+    return { ok: response.ok, text: await overNetwork(response.text()) };
   }
   return fetchWithIdleTimeout(url, options, readIdleTimeoutMs, async ({ ok }, chunks) => {
     let text = "";
