@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/endpoint"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -45,7 +46,7 @@ func (r *RetryFlags) Retry(ctx context.Context, try func() error) error {
 	err := producer.Retry(limited, func() error {
 		err := try()
 		e, ok := errors.AsType[*producer.Error](err)
-		if ok && r.IsFinal != nil && r.IsFinal(e) {
+		if ok && r.IsFinal != nil && r.IsFinal(err) {
 			e.Retryable = false
 		}
 
@@ -94,7 +95,8 @@ func IsRateLimited(err error) bool {
 type OutageReporter struct {
 	Out     io.Writer
 	mu      sync.Mutex
-	failing int // number of calls that are currently being retried
+	failing int    // number of calls that are currently being retried
+	prefix  string // names the server that has failed, if the command has two
 
 	rateLimitNotice sync.Once
 }
@@ -115,9 +117,14 @@ func (o *OutageReporter) RetryStarted(err error, limit time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.failing++
-	if o.failing == 1 {
-		fmt.Fprintf(o.Out, "oncelog: %s; retrying for up to %s\n", FormatError(err), FormatDuration(limit))
+	if o.failing > 1 {
+		return
 	}
+
+	if server, ok := errors.AsType[*endpoint.Error](err); ok {
+		o.prefix = server.URL + ": "
+	}
+	fmt.Fprintf(o.Out, "oncelog: %s; retrying for up to %s\n", FormatError(err), FormatDuration(limit))
 }
 
 // RetryFinished records the end of a call that was passed to RetryStarted. ok says whether it has succeeded.
@@ -126,6 +133,6 @@ func (o *OutageReporter) RetryFinished(ok bool) {
 	defer o.mu.Unlock()
 	o.failing--
 	if o.failing == 0 && ok {
-		fmt.Fprintln(o.Out, "oncelog: the server answers again")
+		fmt.Fprintf(o.Out, "oncelog: %sthe server answers again\n", o.prefix)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/endpoint"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -90,6 +91,10 @@ func (pool *workerPool) runWithRateLimitRetry(ctx context.Context, work func() e
 
 // rateLimitDelay returns how long to wait before a retry if err is a rate-limit error, and 0 otherwise.
 func rateLimitDelay(err error) time.Duration {
+	if marked, ok := err.(*endpoint.Error); ok { //nolint:errorlint // the mark only names the server
+		err = marked.Err
+	}
+
 	refusal, ok := err.(*producer.Error) //nolint:errorlint // if it is wrapped, the work has retried and given up
 	if !ok || refusal.Code != producer.CodeRateLimited {
 		return 0

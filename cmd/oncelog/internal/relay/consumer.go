@@ -63,8 +63,7 @@ func (s *session) commit(ctx context.Context, p *partition, request openapi.Comm
 	// which the partition's next read reports.
 	outdated := isAny(err, producer.CodeOffsetBehind, producer.CodeConsumerFenced, producer.CodeOffsetOutOfRange)
 	if err != nil && !outdated {
-		return fmt.Errorf("cannot commit the consumer %s of %s in %s: %w",
-			ConsumerName(s.Name), p.topicPartition, s.From, err)
+		return fmt.Errorf("cannot commit the consumer %s of %s: %w", ConsumerName(s.Name), p.topicPartition, err)
 	}
 
 	p.committed = now.offset

@@ -20,7 +20,7 @@ func (r *relay) claimName(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("cannot claim the name %s in %s: %w", r.Name, r.To, err)
+		return fmt.Errorf("cannot claim the name %s: %w", r.Name, err)
 	}
 	if claim.Epoch == nil {
 		return fmt.Errorf("%s has not given the name %s an epoch", r.To, r.Name)
@@ -41,7 +41,7 @@ func (r *relay) describeName(ctx context.Context) (*openapi.Producer, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", r.To, err)
+		return nil, err
 	}
 	return &now, nil
 }
@@ -68,7 +68,7 @@ func (r *relay) checkMayReclaim(ctx context.Context) (restored bool, err error) 
 		before := &r.claimedTopics[i]
 		topic, err := r.loadTargetTopic(ctx, before.Name)
 		if err != nil && !errors.Is(err, producer.CodeUnknownTopic) {
-			return false, fmt.Errorf("%s: %w", r.To, err)
+			return false, err
 		}
 		restored = restored || topic.RestoredAt != "" && topic.RestoredAt != before.RestoredAt
 		replaced = replaced || topic.ID != before.ID // as after the restore of a backup that is older than the topic
@@ -138,7 +138,7 @@ func (r *relay) loadBookmarks(ctx context.Context, topics []openapi.Topic) (map[
 		return err
 	})
 	if err != nil && !errors.Is(err, producer.CodeUnknownProducerID) {
-		return nil, fmt.Errorf("cannot read the bookmarks of the name %s in %s: %w", r.Name, r.To, err)
+		return nil, fmt.Errorf("cannot read the bookmarks of the name %s: %w", r.Name, err)
 	}
 
 	topicIDs := map[string]string{}

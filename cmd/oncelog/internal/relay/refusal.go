@@ -24,8 +24,8 @@ func (p *partition) handleRefusal(ctx context.Context, err error, refused *pendi
 		return restartf("%s has refused a batch of %s with %s", s.To, p.topicPartition, string(e.Code))
 
 	case !ok || !mayBeCausedByRecords(e):
-		return fmt.Errorf("%s: cannot append the records from offset %d on to %s: %w",
-			p.topicPartition, refused.firstOffset, s.To, err)
+		return fmt.Errorf("%s: cannot append the records from offset %d on: %w",
+			p.topicPartition, refused.firstOffset, err)
 
 	case refused.records.Len() > 1:
 		// Halving finds a size that a proxy accepts, or delivers the records before a bad one until it is alone. If an

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/endpoint"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -15,6 +18,7 @@ import (
 // failing for a while and one when they succeed again, however many partitions are affected.
 type server struct {
 	url         string
+	isTarget    bool
 	logf        func(format string, args ...any)
 	gracePeriod time.Duration
 	isFinal     func(error) bool // may be nil; see [Config.IsFinalOnSource]
@@ -26,7 +30,8 @@ type server struct {
 	outageStart time.Time // zero if there is no outage
 }
 
-// retry calls try until it succeeds, fails permanently, or ctx ends. try must be safe to repeat.
+// retry calls try until it succeeds, fails permanently, or ctx ends. try must be safe to repeat. The error
+// names the server.
 func (s *server) retry(ctx context.Context, try func() error) error {
 	return s.retryIf(ctx, s.isTemporary, try)
 }
@@ -64,7 +69,15 @@ func (s *server) retryIf(ctx context.Context, isTemporary func(*producer.Error) 
 	})
 
 	s.noteResult(stalled, err)
-	return err
+	return s.markError(err)
+}
+
+// markError marks err, unless it is nil, as coming from this server.
+func (s *server) markError(err error) error {
+	if s.isTarget {
+		return endpoint.TargetError(s.url, err)
+	}
+	return endpoint.SourceError(s.url, err)
 }
 
 // isTemporary reports whether a failure is part of an outage. That includes more than the Go client retries by
@@ -89,7 +102,8 @@ func (s *server) noteStall(since time.Time, err error) {
 	s.stalled++
 	if s.outageStart.IsZero() {
 		s.outageStart = since
-		s.logf("requests to %s keep failing, and are being retried: %v", s.url, err)
+		cause := strings.TrimPrefix(cli.FormatError(s.markError(err)), s.url+": ")
+		s.logf("requests to %s keep failing, and are being retried: %s", s.url, cause)
 	}
 }
 

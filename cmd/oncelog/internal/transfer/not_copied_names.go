@@ -31,7 +31,7 @@ func (c *Copier) surveyNamedProducers(ctx context.Context) Survey {
 	slices.Sort(left)
 	s := Survey{Left: slices.Compact(left)}
 	if err != nil && !errors.Is(err, producer.CodeUnsupported) {
-		s.Unseen = []string{fmt.Sprintf("named producers: %v", err)}
+		s.Unseen = []string{fmt.Sprintf("named producers: %v", c.sourceError(err))}
 	}
 	return s
 }

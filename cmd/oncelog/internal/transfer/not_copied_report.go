@@ -35,7 +35,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	var s Survey
 	limits, err := c.Source.Limits(ctx)
 	if err != nil {
-		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", err))
+		s.Unseen = append(s.Unseen, fmt.Sprintf("sources, pushes and consumers: %v", c.sourceError(err)))
 	}
 
 	var hidden []string
@@ -47,7 +47,7 @@ func (c *Copier) Survey(ctx context.Context) Survey {
 	}
 
 	topics, err := fanout.Map(ctx, c.topics, func(t sourceAndTargetTopic) (topicComparer, error) {
-		s := topicComparer{source: c.Source, target: c.Target, capabilities: limits.Capabilities}
+		s := topicComparer{copier: c, capabilities: limits.Capabilities}
 		s.compareSettings(&t)
 		isAdmin := s.reportUncopiedWebhook(ctx, t.from.Name)
 		s.compareConsumers(ctx, &t, isAdmin)
@@ -88,7 +88,7 @@ func (c *Copier) inaccessibleTopicsWarning(ctx context.Context) []string {
 	// checks of the topics may cause.
 	switch err := fanout.All(ctx, ask); {
 	case err != nil:
-		return []string{fmt.Sprintf("whether the token sees all topics: %v", err)}
+		return []string{fmt.Sprintf("whether the token sees all topics: %v", c.sourceError(err))}
 	case !all:
 		return []string{"topics outside the token's prefixes, which it may not look at, and which were not copied"}
 	}
@@ -99,10 +99,10 @@ func (c *Copier) inaccessibleTopicsWarning(ctx context.Context) []string {
 // copied.
 type topicComparer struct {
 	Survey
-	source, target *producer.Client
-	capabilities   []string // optional API features that the source server supports
-	forbidden      bool     // the token lacks the admin scope on the source server
-	rateLimitErr   error    // a rate-limit error, if one occurred; it makes fanout.Map retry this topic
+	copier       *Copier
+	capabilities []string // optional API features that the source server supports
+	forbidden    bool     // the token lacks the admin scope on the source server
+	rateLimitErr error    // a rate-limit error, if one occurred; it makes fanout.Map retry this topic
 }
 
 func (tc *topicComparer) reportNotCopied(topic, format string, args ...any) {
@@ -150,11 +150,11 @@ func (tc *topicComparer) reportUncopiedWebhook(ctx context.Context, topic string
 		return true
 	}
 
-	sources, err := inventory.Sources(ctx, tc.source, topic)
+	sources, err := inventory.Sources(ctx, tc.copier.Source, topic)
 	if errors.Is(err, producer.CodeForbidden) {
 		return false
 	} else if err != nil {
-		tc.reportCheckFailed(topic, "the source", err)
+		tc.reportCheckFailed(topic, "the source", tc.copier.sourceError(err))
 	}
 
 	for i := range sources {
@@ -171,14 +171,14 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 	var onTarget []openapi.ConsumerSummary
 	var targetErr error
 	var asking sync.WaitGroup
-	asking.Go(func() { onTarget, targetErr = inventory.Consumers(ctx, tc.target, t.to.Name) })
-	all, err := inventory.Consumers(ctx, tc.source, topic)
+	asking.Go(func() { onTarget, targetErr = inventory.Consumers(ctx, tc.copier.Target, t.to.Name) })
+	all, err := inventory.Consumers(ctx, tc.copier.Source, topic)
 	asking.Wait()
 	if err != nil {
-		tc.reportCheckFailed(topic, "the consumers", err)
+		tc.reportCheckFailed(topic, "the consumers", tc.copier.sourceError(err))
 	}
 	if targetErr != nil {
-		tc.reportCheckFailed(topic, "the consumers of the copy", targetErr)
+		tc.reportCheckFailed(topic, "the consumers of the copy", tc.copier.targetError(targetErr))
 	}
 
 	for i := range all {
@@ -208,12 +208,12 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 
 // reportUnresolvedDeadLetters adds a line to the report if the consumer has unresolved dead letters on the source.
 func (tc *topicComparer) reportUnresolvedDeadLetters(ctx context.Context, topic, consumer string) {
-	list, err := tc.source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
+	list, err := tc.copier.Source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
 	if err == nil && !list.Complete {
 		err = errors.New("the server has not read all of them")
 	}
 	if err != nil {
-		tc.reportCheckFailed(topic, "the dead letters of the consumer "+consumer, err)
+		tc.reportCheckFailed(topic, "the dead letters of the consumer "+consumer, tc.copier.sourceError(err))
 	}
 
 	switch {

@@ -23,7 +23,7 @@ func (c *Copier) resumeOffsetAfterTrim(
 ) (next int64, err error) {
 	from, err := c.Source.Version(ctx)
 	if err != nil {
-		return 0, err
+		return 0, c.sourceError(err)
 	}
 	if from.Cluster != "" {
 		return 0, c.newUnknownResumeOffsetError(p,
@@ -32,7 +32,7 @@ func (c *Copier) resumeOffsetAfterTrim(
 
 	copied, _, err := readRecordDigests(ctx, c.Target, p, last.BaseOffset, int(last.Count))
 	if err != nil {
-		return 0, err
+		return 0, c.targetError(err)
 	}
 
 	rest := copied[min(p.Offset-p.committed, int64(len(copied))):]
@@ -40,7 +40,7 @@ func (c *Copier) resumeOffsetAfterTrim(
 	p.batchRecords = int64(len(rest))
 	switch {
 	case err != nil:
-		return 0, err
+		return 0, c.sourceError(err)
 	case len(rest) == 0 && (len(first) == 0 || !slices.Contains(copied, first[0])):
 		return p.Offset, nil
 	case slices.Equal(first, rest):
