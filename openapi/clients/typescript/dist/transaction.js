@@ -1,9 +1,10 @@
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
 import { refuseReturnedGenerator } from "./generators.js";
+import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
 import { askLimits } from "./limits.js";
-import { byteString, encode, partitionOf, route } from "./record.js";
+import { encode, partitionOf, route } from "./record.js";
 import { path } from "./server.js";
 /** Returns what a function sends with its transaction. `subject` names that function in an error. */
 export async function collect(fill, subject = "the transaction's function") {
@@ -54,7 +55,7 @@ export class Writer {
                 upload: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
-                idempotencyKey: byteString(key),
+                idempotencyKey: headerValue(key),
             });
             return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
         }
@@ -109,7 +110,7 @@ export class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: byteString(key), signal };
+        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: headerValue(key), signal };
         const sent = [...batches.values()];
         const response = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await response.catch((error) => {

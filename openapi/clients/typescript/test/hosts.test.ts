@@ -100,6 +100,37 @@ test("a runtime that turns the option cache into a query parameter, as React Nat
   assert.equal(execFileSync(process.execPath, moduleFlags(code), { encoding: "utf8" }).trim(), "no-cache, no-store Bearer secret");
 });
 
+// Each of these runtimes is imitated with a `Headers` class and a fetch that behave like its own.
+const headersThatRefuse = (pattern: string) => `globalThis.Headers = class {
+    constructor(init) { if (Object.values(init).some((value) => ${pattern}.test(value))) throw new TypeError("invalid header value"); }
+    has() { return true; }
+  };`;
+const fetchWithUTF8 = `const real = fetch;
+  globalThis.fetch = (to, init) => {
+    const headers = Object.entries(init.headers).map(([name, value]) => [name, Buffer.from(value).toString("latin1")]);
+    return real(to, { ...init, headers });
+  };`;
+const runtimes = {
+  "Cloudflare Workers": headersThatRefuse("/[\\r\\n]/") + fetchWithUTF8,
+  "a runtime whose Headers check nothing": headersThatRefuse("/(?!)/"),
+};
+
+for (const [index, [runtime, setUp]] of Object.entries(runtimes).entries()) {
+  test(`${runtime} sends the same idempotency keys as Node.js`, async () => {
+    const name = await topic(`same-keys-${index}`);
+    const keys = ["order-17", "müller-17", "\ufeff注文 😀", "注".repeat(60), "注".repeat(100)];
+    const writes = `const log = new Client(url);
+      for (const key of ${JSON.stringify(keys)}) {
+        await log.append("${name}", key, { idempotencyKey: key });
+        await log.transaction((tx) => tx.send("${name}", key), { idempotencyKey: "tx " + key });
+      }`;
+
+    for (const code of [writes, setUp + writes]) execFileSync(process.execPath, moduleFlags(code));
+
+    assert.deepEqual(await values(name), keys.flatMap((key) => [key, key]));
+  });
+}
+
 test("a timestamp may be a Date of any realm, but not a number", async () => {
   const [log, name] = [client(), await topic("timestamps")];
   const refusal = { code: "malformed-request", message: "the timestamp must be a Date, not number" };

@@ -40,7 +40,7 @@ export interface Request {
     /** Sent as a header, because an older gateway ignores that, but would refuse the field. */
     bookmark?: string | undefined;
     fence?: FenceHeader | undefined;
-    /** With one character for each byte. */
+    /** As `headerValue` returns it. */
     idempotencyKey?: string;
     signal?: AbortSignal | undefined;
     /** How much longer than usual the server may take to answer. */

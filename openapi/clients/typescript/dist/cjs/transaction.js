@@ -6,6 +6,7 @@ exports.sendableKey = sendableKey;
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 const errors_js_1 = require("./errors.js");
 const generators_js_1 = require("./generators.js");
+const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
 const limits_js_1 = require("./limits.js");
 const record_js_1 = require("./record.js");
@@ -59,7 +60,7 @@ class Writer {
                 upload: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
-                idempotencyKey: (0, record_js_1.byteString)(key),
+                idempotencyKey: (0, headers_js_1.headerValue)(key),
             });
             return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
         }
@@ -114,7 +115,7 @@ class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, record_js_1.byteString)(key), signal };
+        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, headers_js_1.headerValue)(key), signal };
         const sent = [...batches.values()];
         const response = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await response.catch((error) => {
