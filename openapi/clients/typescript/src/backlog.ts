@@ -34,8 +34,6 @@ const tickMs = 100;
 const sizeOf = (record: Outgoing) => record.json.length + overheadBytes;
 
 export class Backlog {
-  /** The error of the first record that has ever failed. A flush does not clear it. */
-  firstFailure: unknown;
   readonly #server: Server;
   readonly #maxBytes: number;
   /** The number of records, by topic. */
@@ -102,7 +100,6 @@ export class Backlog {
 
   /** Notes an error for the next flush, and for whoever closes the topic. */
   report(topic: string, error: unknown): void {
-    this.firstFailure ??= error;
     this.#unreported ??= { error };
     if (hasCode(error, "topic-closed")) this.#firstErrors.delete(topic);
     else if (!this.#firstErrors.has(topic)) this.#firstErrors.set(topic, error);

@@ -34,12 +34,13 @@ export class Producer {
   /** The records that wait for the description of their topic. */
   readonly #unrouted = new Map<string, Sent[]>();
   #turn = 0;
-  /** The program has called `place`, so no record may be missing. */
-  #counted = false;
+  /** The program resumes or has called `place`, so no record may be missing. */
+  #counted: boolean;
   /** The error after which no more records are taken. */
   #failure: unknown;
   #closed = false;
   #hasWarnedOfKeys = false;
+  #hasWarnedOfStop = false;
 
   constructor(server: Server, topics: Topics, backlog: Backlog, ids: Identities, { producer: name, resume = false }: ProducerOptions) {
     if (![false, true, "unchecked"].includes(resume)) throw invalid('resume must be true, false or "unchecked"');
@@ -49,12 +50,14 @@ export class Producer {
     this.#backlog = backlog;
     this.#ids = ids;
     this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
+    this.#counted = Boolean(resume);
+    const onStopped = (lane: Lane, error: unknown) => this.#noteStoppedLane(lane, error);
     const onClosed = (lane: Lane) => {
       this.#drop(lane);
       return topics.forget(lane.topic);
     };
     const explain = (lane: Lane, error: unknown) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-    this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onClosed };
+    this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onStopped, onClosed };
   }
 
   send(topic: string, value: unknown, options: SendOptions): Promise<Ack> {
@@ -66,7 +69,7 @@ export class Producer {
       sent = this.#backlog.add(encode(topic, value, options));
     } catch (error) {
       // Later records must not get its sequence.
-      if (this.#counted || (this.#ids.name && hasCode(error, "blocked"))) this.#failure ??= error;
+      if (this.#counted || (this.#ids.name && hasCode(error, "blocked"))) this.#stop(error);
       this.#backlog.report(topic, error);
       return Promise.reject(error);
     }
@@ -78,8 +81,29 @@ export class Producer {
     return sent.outcome;
   }
 
+  /** Refuses all further records. */
+  #stop(failure: unknown): void {
+    this.#failure ??= failure;
+    this.#warnOfStop("at all", failure);
+  }
+
+  #noteStoppedLane({ topic, partition }: Lane, failure: unknown): void {
+    const isEndOfStream = hasCode(failure, "topic-closed");
+    if (this.#resumer) this.#stop(failure);
+    else if (!isEndOfStream) this.#warnOfStop(`to partition ${partition} of ${topic}, and perhaps to others,`, failure);
+  }
+
+  /** Tells a program that ignores its errors that they will not end by themselves. */
+  #warnOfStop(where: string, failure: unknown): void {
+    if (this.#hasWarnedOfStop) return;
+
+    this.#hasWarnedOfStop = true;
+    const reason = Object(failure).message ?? String(failure);
+    console.warn(`the named producer "${this.#ids.name}" has stopped, and sends no more records ${where} until you create a new client: ${reason}`);
+  }
+
   #throwIfStopped(): void {
-    const failure = this.#resumer ? this.#backlog.firstFailure : this.#failure;
+    const failure = this.#failure;
     if (!failure) return;
 
     // An error about the whole input keeps its code, whichever record gets it.
@@ -101,7 +125,7 @@ export class Producer {
   /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
   async checkInputStored(topic?: string): Promise<void> {
     if (!this.#resumer) return;
-    if (this.#backlog.firstFailure) throw this.#backlog.firstFailure;
+    if (this.#failure) throw this.#failure;
     await this.#resumer.checkComplete(topic);
   }
 
@@ -137,7 +161,7 @@ export class Producer {
       if (this.#resumer) await this.#resumer.load();
       for (const sent of waiting) this.#route(sent, shape);
     } catch (error) {
-      if (this.#counted) this.#failure ??= error; // later records must not get their sequences
+      if (this.#counted) this.#stop(error); // later records must not get their sequences
       for (const sent of waiting) this.#backlog.reject(sent, error);
     }
     this.#unrouted.delete(topic);
@@ -146,7 +170,7 @@ export class Producer {
   /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
   #expireUnrouted(waiting: Sent[], retryAt: number, error: unknown): boolean {
     // `place` and `resume` count the stored records, so none may be missing: they all fail with the oldest.
-    const decisive = this.#counted || this.#resumer ? waiting[0] : waiting.at(-1);
+    const decisive = this.#counted ? waiting[0] : waiting.at(-1);
     if (!decisive || retryAt > decisive.deadline) return true;
 
     this.#backlog.rejectOverdue(waiting, retryAt, error);
@@ -156,9 +180,14 @@ export class Producer {
   /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
   #route(sent: Sent, shape: Shape): void {
     const outcome = this.#resumer?.accept(sent.record, shape);
-    if (!outcome) this.#queue(sent, shape);
-    else if (outcome instanceof OncelogError) this.#backlog.reject(sent, outcome);
-    else this.#backlog.resolve(sent, outcome);
+    if (!outcome) {
+      this.#queue(sent, shape);
+    } else if (outcome instanceof OncelogError) {
+      this.#stop(outcome);
+      this.#backlog.reject(sent, outcome);
+    } else {
+      this.#backlog.resolve(sent, outcome);
+    }
   }
 
   /** Puts a record into the lane of its partition. */

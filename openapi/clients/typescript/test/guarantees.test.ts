@@ -24,7 +24,8 @@ test("a replaced producer cannot send, append or transact", async (t) => {
   await named(name).place(name);
 
   for (const [kind, write] of Object.entries(writes)) await assert.rejects(write("too late"), fenced, `${kind} was not fenced`);
-  assert.deepEqual([await values(name), warn.mock.calls], [Object.keys(writes), []]);
+  assert.deepEqual([await values(name), warn.mock.callCount()], [Object.keys(writes), 1]);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /has stopped.*producer-fenced/);
 });
 
 test("an append with a pooled id is fenced", async () => {
