@@ -1,11 +1,13 @@
-"""A client outlives a topic that another program deletes and creates again."""
+"""A client outlives a topic that another program deletes and creates again, or that a rollback shrinks."""
 
 import time
 from unittest import mock
 
 import httpx
 from test_calls import Case
+from test_positions import RollbackCase
 
+from oncelog import Error
 from oncelog._record import partition_of
 from oncelog._topics import Shape, _reconcile
 
@@ -33,7 +35,7 @@ class Gateway(httpx.HTTPTransport):
     """Describes topics without their creation time, and with `stale_count` partitions if that is set."""
 
     stale_count = None
-    restored_at = None
+    topic_id = None
     lookups = 0
     refuses_writes = False
 
@@ -49,23 +51,27 @@ class Gateway(httpx.HTTPTransport):
         response.read()
         about = response.json()
         del about["createdAt"]
-        if self.restored_at:
-            about["restoredAt"] = self.restored_at
+        about["id"] = self.topic_id or about["id"]
         return httpx.Response(200, json={**about, "partitions": self.stale_count or about["partitions"]})
 
 
-class RecreatedTopicTest(Case):
+class StoppedClockCase(Case):
     def setUp(self):
         super().setUp()
         self.now = time.monotonic()
         clock = mock.patch("oncelog._topics.time", mock.Mock(monotonic=lambda: self.now))
         clock.start()
         self.addCleanup(clock.stop)
-        self.gateway = Gateway()
 
     def assert_spread_over(self, partitions, log, topic):
         got = [send(log, topic, key).partition for key in KEYS]
         self.assertEqual(got, [partition_of(key, partitions) for key in KEYS])
+
+
+class RecreatedTopicTest(StoppedClockCase):
+    def setUp(self):
+        super().setUp()
+        self.gateway = Gateway()
 
     def test_writes_use_the_lower_count_after_one_refusal(self):
         for write in send, append, transact:
@@ -102,7 +108,7 @@ class RecreatedTopicTest(Case):
         self.now += 3600
         self.assert_spread_over(3, log, topic)
 
-        self.gateway.restored_at = "2026-01-02T03:04:05.678Z"  # a backup may be from before the topic grew
+        self.gateway.topic_id = "of a new topic"
         self.now += 2
         self.assert_spread_over(2, log, topic)
 
@@ -120,7 +126,7 @@ class RecreatedTopicTest(Case):
             self.now += 3600
 
     def test_missing_topic_keeps_a_recent_count(self):
-        known, missing = _reconcile(None, Shape(6, 1, 0, identity="a")), Shape(3, 1, 0, exists=False)
+        known, missing = _reconcile(None, Shape(6, 1, 0, topic_id="a")), Shape(3, 1, 0, exists=False)
         self.assertEqual(_reconcile(known, missing).partitions, 6)
         self.now += 61
         self.assertEqual(_reconcile(known, missing).partitions, 3)
@@ -155,3 +161,62 @@ class RecreatedTopicTest(Case):
             log.append(topic, 1, partition=3)
         self.assert_spread_over(3, log, topic)
         self.assertEqual(self.gateway.lookups, 1)
+
+
+def drop_auto_create_header(response):
+    """An event hook that makes the server look like one before 0.23."""
+    response.headers.pop("Auto-Create", None)
+
+
+class AutoCreateTest(StoppedClockCase):
+    """The server would create the topic with one partition, but not within ten minutes of its deletion."""
+
+    flags = ("--auto-create-topics", "1")
+
+    def test_keys_stay_in_a_topic_that_returns(self):
+        for write in send, append, transact:
+            for kind, hooks in ("new", []), ("old", [drop_auto_create_header]):
+                with self.subTest(write=write.__name__, server=kind):
+                    topic = self.topic(write.__name__ + kind, 3)
+                    log = self.client(self.server.url, event_hooks={"response": hooks})
+                    write(log, topic, KEY_OF_LAST_PARTITION)
+                    self.now += 61
+
+                    self.log.delete_topic(topic)
+                    for _ in range(3):
+                        with self.assertRaisesRegex(Error, "unknown-(topic|partition)"):
+                            write(log, topic, KEY_OF_LAST_PARTITION)
+                    self.log.create_topic(topic, 3)
+
+                    self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
+
+    def test_no_record_is_routed_while_the_server_would_not_create_its_topic(self):
+        """The topic could return between the lookup and the write, and would then accept the wrong partition."""
+        topic, methods = self.topic(partitions=3), []
+        log = self.client(self.server.url, event_hooks={"request": [lambda request: methods.append(request.method)]})
+        self.log.delete_topic(topic)
+
+        for write in send, append, transact:
+            with self.assertCode("unknown-topic"):
+                write(log, topic, KEY_OF_LAST_PARTITION)
+
+        self.assertEqual(methods, ["GET"] * 3)
+
+
+class ShrunkTopicTest(StoppedClockCase, RollbackCase):
+    def test_writes_recover_after_a_rollback_to_fewer_partitions(self):
+        writes = {self.topic(write.__name__, 2): write for write in (send, append, transact)}
+        self.snapshot()
+        log = self.client(self.server.url)
+        for topic, write in writes.items():
+            httpx.patch(f"{self.server.url}/topics/{topic}", json={"partitions": 3}).raise_for_status()
+            self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
+
+        self.roll_back()
+
+        for topic, write in writes.items():
+            with self.subTest(write.__name__):
+                with self.assertCode("unknown-partition"):
+                    write(log, topic, KEY_OF_LAST_PARTITION)
+                got = [write(log, topic, key).partition for key in KEYS]
+                self.assertEqual(got, [partition_of(key, 2) for key in KEYS])

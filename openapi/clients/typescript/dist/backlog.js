@@ -8,8 +8,6 @@ const stallTicks = 10;
 const tickMs = 100;
 const sizeOf = (record) => record.json.length + overheadBytes;
 export class Backlog {
-    /** The error of the first record that has ever failed. A flush does not clear it. */
-    firstFailure;
     #server;
     #maxBytes;
     /** The number of records, by topic. */
@@ -76,7 +74,6 @@ export class Backlog {
     }
     /** Notes an error for the next flush, and for whoever closes the topic. */
     report(topic, error) {
-        this.firstFailure ??= error;
         this.#unreported ??= { error };
         if (hasCode(error, "topic-closed"))
             this.#firstErrors.delete(topic);

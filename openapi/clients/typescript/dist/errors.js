@@ -49,6 +49,8 @@ export function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
+/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+export const autoCreatePauses = new WeakSet();
 const stoppedMark = Symbol.for("oncelog.stopped");
 /** Marks an error that a producer gives for every further record, although its code is not "stopped". */
 export const markStopped = (error) => Object.defineProperty(error, stoppedMark, { value: true });

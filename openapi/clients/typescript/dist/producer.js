@@ -14,12 +14,13 @@ export class Producer {
     /** The records that wait for the description of their topic. */
     #unrouted = new Map();
     #turn = 0;
-    /** The program has called `place`, so no record may be missing. */
-    #counted = false;
+    /** The program resumes or has called `place`, so no record may be missing. */
+    #counted;
     /** The error after which no more records are taken. */
     #failure;
     #closed = false;
     #hasWarnedOfKeys = false;
+    #hasWarnedOfStop = false;
     constructor(server, topics, backlog, ids, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw invalid('resume must be true, false or "unchecked"');
@@ -29,12 +30,14 @@ export class Producer {
         this.#backlog = backlog;
         this.#ids = ids;
         this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
+        this.#counted = Boolean(resume);
+        const onStopped = (lane, error) => this.#noteStoppedLane(lane, error);
         const onClosed = (lane) => {
             this.#drop(lane);
             return topics.forget(lane.topic);
         };
         const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-        this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onClosed };
+        this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onStopped, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)
@@ -47,7 +50,7 @@ export class Producer {
         catch (error) {
             // Later records must not get its sequence.
             if (this.#counted || (this.#ids.name && hasCode(error, "blocked")))
-                this.#failure ??= error;
+                this.#stop(error);
             this.#backlog.report(topic, error);
             return Promise.reject(error);
         }
@@ -61,8 +64,28 @@ export class Producer {
             void this.#routeLater(topic, [sent]);
         return sent.outcome;
     }
+    /** Refuses all further records. */
+    #stop(failure) {
+        this.#failure ??= failure;
+        this.#warnOfStop("at all", failure);
+    }
+    #noteStoppedLane({ topic, partition }, failure) {
+        const isEndOfStream = hasCode(failure, "topic-closed");
+        if (this.#resumer)
+            this.#stop(failure);
+        else if (!isEndOfStream)
+            this.#warnOfStop(`to partition ${partition} of ${topic}, and perhaps to others,`, failure);
+    }
+    /** Tells a program that ignores its errors that they will not end by themselves. */
+    #warnOfStop(where, failure) {
+        if (this.#hasWarnedOfStop)
+            return;
+        this.#hasWarnedOfStop = true;
+        const reason = Object(failure).message ?? String(failure);
+        console.warn(`the named producer "${this.#ids.name}" has stopped, and sends no more records ${where} until you create a new client: ${reason}`);
+    }
     #throwIfStopped() {
-        const failure = this.#resumer ? this.#backlog.firstFailure : this.#failure;
+        const failure = this.#failure;
         if (!failure)
             return;
         // An error about the whole input keeps its code, whichever record gets it.
@@ -84,8 +107,8 @@ export class Producer {
     async checkInputStored(topic) {
         if (!this.#resumer)
             return;
-        if (this.#backlog.firstFailure)
-            throw this.#backlog.firstFailure;
+        if (this.#failure)
+            throw this.#failure;
         await this.#resumer.checkComplete(topic);
     }
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
@@ -125,7 +148,7 @@ export class Producer {
         }
         catch (error) {
             if (this.#counted)
-                this.#failure ??= error; // later records must not get their sequences
+                this.#stop(error); // later records must not get their sequences
             for (const sent of waiting)
                 this.#backlog.reject(sent, error);
         }
@@ -134,7 +157,7 @@ export class Producer {
     /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
     #expireUnrouted(waiting, retryAt, error) {
         // `place` and `resume` count the stored records, so none may be missing: they all fail with the oldest.
-        const decisive = this.#counted || this.#resumer ? waiting[0] : waiting.at(-1);
+        const decisive = this.#counted ? waiting[0] : waiting.at(-1);
         if (!decisive || retryAt > decisive.deadline)
             return true;
         this.#backlog.rejectOverdue(waiting, retryAt, error);
@@ -143,12 +166,16 @@ export class Producer {
     /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
     #route(sent, shape) {
         const outcome = this.#resumer?.accept(sent.record, shape);
-        if (!outcome)
+        if (!outcome) {
             this.#queue(sent, shape);
-        else if (outcome instanceof OncelogError)
+        }
+        else if (outcome instanceof OncelogError) {
+            this.#stop(outcome);
             this.#backlog.reject(sent, outcome);
-        else
+        }
+        else {
             this.#backlog.resolve(sent, outcome);
+        }
     }
     /** Puts a record into the lane of its partition. */
     #queue(sent, shape) {

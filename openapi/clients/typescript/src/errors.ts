@@ -66,6 +66,9 @@ export function stopped(failure: unknown): OncelogError {
   return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
 
+/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+export const autoCreatePauses = new WeakSet<OncelogError>();
+
 const stoppedMark = Symbol.for("oncelog.stopped");
 
 /** Marks an error that a producer gives for every further record, although its code is not "stopped". */

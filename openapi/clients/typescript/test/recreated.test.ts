@@ -5,6 +5,7 @@ import { type Ack, Client } from "oncelog";
 import { harness, quiet, stopClock, until, upTo } from "./harness.js";
 
 const { server, client, topic, values } = harness();
+const autoCreating = harness("--auto-create-topics", "1");
 
 const keys = upTo(12).map(String);
 const sendKeys = (log: Client, name: string) => Promise.all(keys.map(async (key) => (await log.send(name, 1, { key })).partition));
@@ -14,7 +15,7 @@ const expected = (name: string) => sendKeys(client(), name);
 
 /** Describes topics without their creation time, and with `staleCount` partitions if that is set. */
 function gateway() {
-  const state = { staleCount: 0, lookups: 0, refusesWrites: false, isMissing: false, restoredAt: undefined as string | undefined };
+  const state = { staleCount: 0, lookups: 0, refusesWrites: false, isMissing: false, id: undefined as string | undefined };
   const viaGateway: typeof fetch = async (url, init) => {
     if (state.refusesWrites && init?.method === "POST") {
       return Response.json({ code: "unknown-partition", detail: "none", outcome: "not-applied", retryable: false }, { status: 404 });
@@ -23,10 +24,10 @@ function gateway() {
     const response = await fetch(url, init);
     if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), autoCreateTopics: 2 });
     if (init?.method !== "GET" || !/\/topics\/[^/]+$/.test(String(url))) return response;
-    const about = (await response.json()) as { partitions: number };
+    const about = (await response.json()) as { id: string; partitions: number };
     state.lookups++;
     if (state.isMissing) return Response.json({ code: "unknown-topic", detail: "none", outcome: "not-applied", retryable: false }, { status: 404 });
-    return Response.json({ ...about, createdAt: undefined, restoredAt: state.restoredAt, partitions: state.staleCount || about.partitions });
+    return Response.json({ ...about, createdAt: undefined, id: state.id ?? about.id, partitions: state.staleCount || about.partitions });
   };
   return Object.assign(state, { log: new Client(server.url, { ...quiet, fetch: viaGateway }) });
 }
@@ -52,6 +53,42 @@ for (const [method, write] of Object.entries(writes)) {
     }
   });
 }
+
+/** A fetch that makes the server look like one before 0.23. */
+const withoutAutoCreateHeader: typeof fetch = async (url, init) => {
+  const response = await fetch(url, init);
+  const headers = [...response.headers].filter(([name]) => name !== "auto-create");
+  return new Response(response.body, { status: response.status, headers });
+};
+
+// The server would create the topic with one partition, but not within ten minutes of its deletion.
+for (const [method, write] of Object.entries(writes)) {
+  for (const [kind, through] of Object.entries({ new: fetch, old: withoutAutoCreateHeader })) {
+    test(`${method} keeps a key's partition in a topic that returns to the ${kind} server`, async (t) => {
+      const [clock, name] = [stopClock(t), await autoCreating.topic(`${method}-${kind}`, [], { partitions: 3 })];
+      const log = new Client(autoCreating.server.url, { ...quiet, fetch: through });
+      const key = String((await sendKeys(log, name)).indexOf(2));
+      clock.now += 61_000;
+
+      await autoCreating.client().deleteTopic(name);
+      for (const _ of upTo(3)) await assert.rejects(write(log, name, key), { code: /^unknown-(topic|partition)$/ });
+      await autoCreating.topic(name, [], { partitions: 3 });
+
+      assert.equal([await write(log, name, key)].flat()[0]?.partition, 2);
+    });
+  }
+}
+
+// The topic could return between the lookup and the write, and would then accept the wrong partition.
+test("no record is routed while the server would not create its topic", async (t) => {
+  const [counted, name] = [t.mock.fn(fetch), await autoCreating.topic("paused", [], { partitions: 3 })];
+  const log = new Client(autoCreating.server.url, { ...quiet, fetch: counted });
+  await autoCreating.client().deleteTopic(name);
+
+  for (const write of Object.values(writes)) await assert.rejects(write(log, name, "key"), { code: "unknown-topic" });
+
+  assert.deepEqual(counted.mock.calls.map((call) => call.arguments[1]?.method), ["GET", "GET", "GET"]);
+});
 
 test("a write to a deleted topic drops its count", async () => {
   const [log, name] = [client(), await topic("deleted", [], { partitions: 3 })];
@@ -81,7 +118,7 @@ for (const [report, lag, highestLater] of [["fewer partitions", { staleCount: 2 
   });
 }
 
-test("a refresh believes a lower count only if the topic has been replaced, as by a restore", async (t) => {
+test("a refresh believes a gateway's lower count only if the topic has a new id", async (t) => {
   const [clock, through, name] = [stopClock(t), gateway(), await topic("refreshed", [], { partitions: 3 })];
   async function highestUsedAfterRefresh(): Promise<number> {
     const before = through.lookups;
@@ -95,7 +132,7 @@ test("a refresh believes a lower count only if the topic has been replaced, as b
 
   through.staleCount = 2;
   assert.equal(await highestUsedAfterRefresh(), 2);
-  through.restoredAt = "2026-01-02T03:04:05.678Z";
+  through.id = "of a new topic";
   assert.equal(await highestUsedAfterRefresh(), 1);
 });
 

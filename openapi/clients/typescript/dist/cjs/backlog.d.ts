@@ -12,8 +12,6 @@ export interface Sent {
 }
 export declare class Backlog {
     #private;
-    /** The error of the first record that has ever failed. A flush does not clear it. */
-    firstFailure: unknown;
     constructor(server: Server, maxBytes?: number);
     /**
      * Takes a record, or throws "blocked". Nothing can make a caller wait here, and a program may well send a million

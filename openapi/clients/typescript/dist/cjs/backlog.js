@@ -11,8 +11,6 @@ const stallTicks = 10;
 const tickMs = 100;
 const sizeOf = (record) => record.json.length + overheadBytes;
 class Backlog {
-    /** The error of the first record that has ever failed. A flush does not clear it. */
-    firstFailure;
     #server;
     #maxBytes;
     /** The number of records, by topic. */
@@ -79,7 +77,6 @@ class Backlog {
     }
     /** Notes an error for the next flush, and for whoever closes the topic. */
     report(topic, error) {
-        this.firstFailure ??= error;
         this.#unreported ??= { error };
         if ((0, errors_js_1.hasCode)(error, "topic-closed"))
             this.#firstErrors.delete(topic);

@@ -35,6 +35,8 @@ export declare const isTooLargeAfterLoss: (error: unknown) => boolean;
 export declare function invalid(detail: string): TypeError;
 /** Returns the error for a record of a named producer that comes after one that has failed. */
 export declare function stopped(failure: unknown): OncelogError;
+/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+export declare const autoCreatePauses: WeakSet<OncelogError>;
 /** Marks an error that a producer gives for every further record, although its code is not "stopped". */
 export declare const markStopped: (error: unknown) => unknown;
 /** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */

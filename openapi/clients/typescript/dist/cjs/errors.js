@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.markStopped = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
+exports.markStopped = exports.autoCreatePauses = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
 exports.invalid = invalid;
 exports.stopped = stopped;
 exports.blamesProducer = blamesProducer;
@@ -61,6 +61,8 @@ function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
+/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+exports.autoCreatePauses = new WeakSet();
 const stoppedMark = Symbol.for("oncelog.stopped");
 /** Marks an error that a producer gives for every further record, although its code is not "stopped". */
 const markStopped = (error) => Object.defineProperty(error, stoppedMark, { value: true });

@@ -206,8 +206,12 @@ function read({ ok, status, type, url, headers }, text, member, isRouteLost) {
         const cursor = headers.get("Next-Cursor");
         if (ok && member !== null && member in body)
             return (cursor ? { ...body, cursor } : body);
-        if (!ok && "outcome" in body)
-            throw new errors_js_1.OncelogError(body, status, body);
+        if (!ok && "outcome" in body) {
+            const refusal = new errors_js_1.OncelogError(body, status, body);
+            if (headers.get("Auto-Create") === "paused")
+                errors_js_1.autoCreatePauses.add(refusal);
+            throw refusal;
+        }
     }
     if (status === 413) {
         const detail = `${address} answered 413, but not in oncelog's format; the request is too large for a proxy in front of the server`;

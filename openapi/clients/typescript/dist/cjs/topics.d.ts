@@ -26,7 +26,7 @@ export declare class Topics {
     exists(topic: string): boolean;
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
     forget(topic: string): Promise<void>;
-    /** Makes the next call of `get` ask again, if the server lacks a partition that the topic was known to have. */
+    /** Makes the next call of `get` ask again, if the server lacks the topic, or one of its known partitions. */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;
 }
 export {};
