@@ -27,7 +27,10 @@ func FuzzAppends(f *testing.F) {
 	f.Add([]byte("\ufeff" + `{"appends":[` + start + `0},null]}`))
 
 	f.Fuzz(func(t *testing.T, body []byte) {
-		appends, err := codec.Appends(bytes.Clone(body))
+		appends, base64Overhead, err := codec.Appends(bytes.Clone(body))
+		if base64Overhead < 0 || base64Overhead > len(body)/4 {
+			t.Fatalf("the overhead of base64 is %d, want at most a quarter of the body's %d bytes", base64Overhead, len(body))
+		}
 		if err != nil {
 			if status := problem.Status(err); status < http.StatusBadRequest || status >= http.StatusInternalServerError {
 				t.Fatalf("got status %d for %v, want 4xx", status, err)
