@@ -43,10 +43,13 @@ func subjectWith(commonName string, more ...pkix.AttributeTypeAndValue) pkix.Nam
 // requestFromSubject returns a request with a self-signed certificate, which becomes the server's only authority.
 func (s *tlsEnv) requestFromSubject(subject pkix.Name, dnsNames ...string) *http.Request {
 	s.t.Helper()
+	return s.requestFromTemplate(&x509.Certificate{Subject: subject, DNSNames: dnsNames})
+}
+
+func (s *tlsEnv) requestFromTemplate(template *x509.Certificate) *http.Request {
+	s.t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: subject, DNSNames: dnsNames, NotAfter: time.Now().Add(time.Hour),
-	}
+	template.SerialNumber, template.NotAfter = big.NewInt(1), time.Now().Add(time.Hour)
 	der, err := x509.CreateCertificate(nil, template, template, key.Public(), key)
 	if err != nil {
 		s.t.Fatal(err)
