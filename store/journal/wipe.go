@@ -58,7 +58,7 @@ func (j *Journal) Wiper() func() error {
 // each MiB, so that a concurrent commit's sync never waits behind a large amount of dirty data.
 func (f *logFile) overwriteWithZeros() error {
 	for off, size := int64(pageSize), f.size.Load(); off < size; off += growthStep {
-		_, err := f.WriteAt(zeros[:min(growthStep, size-off)], off)
+		err := f.writeZeros(off, min(off+growthStep, size))
 		if IsFull(err) {
 			return fmt.Errorf("%w: %w", ErrNoSpace, err)
 		}
