@@ -1,7 +1,9 @@
 package server_test
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -49,5 +51,85 @@ func TestHeadlineMentionsAGapUntilItIsFilled(t *testing.T) {
 
 		appendTo(t, s, 0, pid, 0, 4, 23, http.StatusOK)
 		wantHeadline("Nothing lost, nothing doubled.")
+	})
+}
+
+func wantAdvice(t *testing.T, s *server.Server, want ...string) {
+	t.Helper()
+	status := nextStatus(t, s)
+	wantFindings(t, status, "ok", "attention out-of-order-sequence")
+	for _, f := range status.Findings {
+		for _, text := range want {
+			if !strings.Contains(f.Advice, text) {
+				t.Errorf("the advice is %q, want it to contain %q", f.Advice, text)
+			}
+		}
+	}
+}
+
+func expireInPartition(t *testing.T, s *server.Server, partition int, pid int64, want int) {
+	t.Helper()
+	w := serveJSON(s, http.MethodDelete, fmt.Sprintf("/topics/t/partitions/%d/producers/%d", partition, pid), "")
+	if w.Code != want {
+		t.Errorf("expiring producer %d in partition %d: status = %d, want %d: %s", pid, partition, w.Code, want, w.Body)
+	}
+}
+
+func TestExpiryEndsTheGapOfAWrongFirstBatch(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(t *testing.T, s *server.Server) (epoch int64){
+		"of a new producer": func(t *testing.T, s *server.Server) int64 {
+			newPID(t, s)
+			return 0
+		},
+		"of a named producer": func(_ *testing.T, s *server.Server) int64 {
+			serveJSON(s, http.MethodPut, "/producers/importer", "")
+			return 0
+		},
+		"after an expiry": func(t *testing.T, s *server.Server) int64 {
+			appendTo(t, s, 1, newPID(t, s), 0, 0, 1, http.StatusOK)
+			expireInPartition(t, s, 1, 0, http.StatusNoContent)
+			return 1
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+				epoch := prepare(t, s)
+				for range 2 {
+					time.Sleep(time.Minute)
+					appendTo(t, s, 1, 0, epoch, farAhead, 1, http.StatusConflict)
+				}
+				wantAdvice(t, s, "Each partition starts at sequence 0", "oncelog producers expire 0 --topic t --partition 1 ")
+
+				expireInPartition(t, s, 0, 0, http.StatusNotFound)
+				expireInPartition(t, s, 1, newPID(t, s), http.StatusNotFound)
+				wantAdvice(t, s)
+
+				expireInPartition(t, s, 1, 0, http.StatusNoContent)
+				status := nextStatus(t, s)
+				wantFindings(t, status, "ok")
+				if strings.Contains(status.Sentence, "missing") {
+					t.Errorf("the headline is %q, want no missing records", status.Sentence)
+				}
+
+				expireInPartition(t, s, 1, 0, http.StatusNotFound)
+				appendTo(t, s, 1, 0, epoch, 0, 1, http.StatusOK)
+			})
+		})
+	}
+}
+
+func TestExpiryKeepsTheReportOfMissingRecords(t *testing.T) {
+	t.Parallel()
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		pid := newPID(t, s)
+		appendTo(t, s, 0, pid, 0, 0, 3, http.StatusOK)
+		appendTo(t, s, 0, pid, 0, farAhead, 1, http.StatusConflict)
+		wantAdvice(t, s, "oncelog producers expire 0 --topic t --partition 0 ")
+
+		for _, status := range []int{http.StatusNoContent, http.StatusNotFound} {
+			expireInPartition(t, s, 0, pid, status)
+			wantFindings(t, nextStatus(t, s), "ok", "over out-of-order-sequence")
+		}
 	})
 }

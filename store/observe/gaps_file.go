@@ -8,6 +8,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -32,6 +34,30 @@ func (e *Engine) saveGapsUnlessBusy(ctx context.Context) {
 	if e.saveLimiter.Allow() {
 		e.saveGaps(ctx)
 	}
+}
+
+// The cost of a save is the number of gaps that it writes, plus fixedSaveCost for replacing the file.
+const (
+	fixedSaveCost        = 64
+	closingCostPerSecond = 1024
+)
+
+// newClosingLimiter returns the limiter for the saves that closed gaps cause. It allows for a hundred gaps that are
+// closed at once, but keeps a fleet that recovers from a restore from rewriting the file for each of its gaps.
+func newClosingLimiter() *rate.Limiter {
+	return rate.NewLimiter(closingCostPerSecond, fixedSaveCost+maxOpenGaps)
+}
+
+// takeUnsavedClosing reports whether the caller must save the gaps at once, because one in the file has been closed.
+// If the producer raised its epoch and the server then crashed, the next start could no longer see that the gap was
+// filled, and would report its records as missing. The caller must hold e.mu.
+func (e *Engine) takeUnsavedClosing() bool {
+	if !e.hasUnsavedClosing {
+		return false
+	}
+
+	e.hasUnsavedClosing = false
+	return e.closingLimiter.AllowN(time.Now(), fixedSaveCost+e.gaps.size)
 }
 
 // saveGaps writes the open gaps to the file, if they have changed. It does nothing once ctx has ended.
@@ -62,8 +88,10 @@ func (e *Engine) takeUnsavedGaps() (gaps []openGap, hasChanged bool) {
 
 	gaps = make([]openGap, 0, e.gaps.size)
 	for g := range e.gaps.all {
+		g.isSaved = true
 		gaps = append(gaps, *g)
 	}
+	e.hasUnsavedClosing = false
 	hasChanged, e.hasUnsavedGaps = e.hasUnsavedGaps, false
 	return gaps, hasChanged
 }
@@ -109,9 +137,12 @@ func (e *Engine) restoreGap(g *openGap) {
 	defer e.mu.Unlock()
 
 	if g.Over {
+		e.hasUnsavedClosing = true
 		e.saveGapsSoon()
 		return
 	}
+
+	g.isSaved = true
 	e.rememberRefusal(&g.RefusedAppend)
 	e.trackGap(g)
 }

@@ -28,7 +28,10 @@ func TestOrderOfDecorators(t *testing.T) {
 		engine store.Engine
 		want   []string
 	}{
-		"local":   {memory.Open(memory.Options{}), []string{"*observe.Engine", "*reorder.Engine", "*repeat.Engine"}},
+		"local": {
+			memory.Open(memory.Options{}),
+			[]string{"*observe.Engine", "*observe.expiryObserver", "*reorder.Engine", "*repeat.Engine"},
+		},
 		"gateway": {gateway{memory.Open(memory.Options{})}, []string{"*observe.Engine", "*reorder.Engine"}},
 	} {
 		var got []string
