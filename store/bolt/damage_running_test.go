@@ -285,7 +285,7 @@ func TestDamagedKeyIndexNeverTakesARetryForNew(t *testing.T) {
 	r := newRigIn(t, t.TempDir(), smallSlices(bolt.Options{}))
 	defer r.close()
 	p := r.createTopic("t", nil)
-	r.appendRecordKeys(p, 0, keys)
+	r.appendWithIdempotencyKeys(p, 0, keys)
 	r.awaitNewSlice()
 
 	const rowsBeforeKeys = 2 // the header and the Bloom filter
@@ -323,7 +323,7 @@ func TestDamagedKindDoesNotHideRecentKeys(t *testing.T) {
 	r := newRigIn(t, t.TempDir(), bolt.Options{})
 	defer r.close()
 	p := r.createTopic("t", nil)
-	r.appendRecordKeys(p, 0, 1)
+	r.appendWithIdempotencyKeys(p, 0, 1)
 	r.succeed(r.Checkpoint())
 	stored := r.storedRows(row.InKeys)[0]
 	r.close()

@@ -45,8 +45,8 @@ func numberedRecords(p store.Partition, from, to int) store.Unit {
 	return store.Unit{RecordKeys: keys, Appends: []store.Append{{Partition: p, Batch: b.Encode()}}}
 }
 
-// appendRecordKeys commits numberedRecords, and returns how many were left out.
-func (r *rig) appendRecordKeys(p store.Partition, from, to int) (known int) {
+// appendWithIdempotencyKeys commits numberedRecords, and returns how many were left out.
+func (r *rig) appendWithIdempotencyKeys(p store.Partition, from, to int) (known int) {
 	r.t.Helper()
 	acks, err := r.Commit(ctx, numberedRecords(p, from, to))
 	if err != nil {
@@ -58,7 +58,7 @@ func (r *rig) appendRecordKeys(p store.Partition, from, to int) (known int) {
 // expectKeysKnown expects the keys from one number up to another to be known.
 func (r *rig) expectKeysKnown(p store.Partition, from, to int) {
 	r.t.Helper()
-	if known := r.appendRecordKeys(p, from, to); known != to-from {
+	if known := r.appendWithIdempotencyKeys(p, from, to); known != to-from {
 		r.t.Errorf("%d of the keys from %d to %d of %s are known, want all", known, from, to, p.Topic)
 	}
 }
@@ -70,7 +70,7 @@ func (r *rig) maintainKeys() {
 	}
 }
 
-// perSlice is how many keys of records become a slice in these tests.
+// perSlice is how many idempotency keys of records become a slice in these tests.
 const perSlice = 50
 
 func smallSlices(o bolt.Options) bolt.Options { return bolt.WithSliceKeys(o, perSlice/2) }
@@ -79,7 +79,7 @@ func smallSlices(o bolt.Options) bolt.Options { return bolt.WithSliceKeys(o, per
 func (r *rig) flushSlices(p store.Partition, first, count int) {
 	r.t.Helper()
 	for n := first; n < first+count; n++ {
-		r.appendRecordKeys(p, n*perSlice, (n+1)*perSlice)
+		r.appendWithIdempotencyKeys(p, n*perSlice, (n+1)*perSlice)
 		r.awaitNewSlice()
 	}
 }

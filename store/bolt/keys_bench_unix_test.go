@@ -30,7 +30,8 @@ func BenchmarkManyKeys(b *testing.B) {
 	})
 }
 
-// BenchmarkManyRecordKeys stores b.N records of one byte with a key each, so nearly all the work is that of the index.
+// BenchmarkManyRecordKeys stores b.N records of one byte with an idempotency key each, so nearly all the work is that
+// of the index.
 func BenchmarkManyRecordKeys(b *testing.B) {
 	const perUnit = 500
 	r := newRigIn(b, b.TempDir(), bolt.Options{RetentionInterval: time.Second})
@@ -102,9 +103,9 @@ func BenchmarkShortKeys(b *testing.B) {
 		second, most := 0, 0
 		for pages := 0; second < seconds || pages > free && second < 3*3600; second++ {
 			if second < seconds {
-				r.appendRecordKeys(short, second*perSecond, (second+1)*perSecond)
+				r.appendWithIdempotencyKeys(short, second*perSecond, (second+1)*perSecond)
 			}
-			r.appendRecordKeys(hooks, second, second+1)
+			r.appendWithIdempotencyKeys(hooks, second, second+1)
 			clock.Add(time.Second)
 			if err := r.Sweep(ctx); err != nil {
 				b.Fatal(err)

@@ -91,7 +91,7 @@ func TestAppendsDoNotWaitForAMerge(t *testing.T) {
 	}
 
 	for n := range 20 {
-		r.appendRecordKeys(p, 7*perSlice, 8*perSlice+n+1)
+		r.appendWithIdempotencyKeys(p, 7*perSlice, 8*perSlice+n+1)
 	}
 	if st := r.Slices(); st.Depth != 0 {
 		t.Errorf("slices = %+v, want depth 0: the appends should finish before the merge", st)

@@ -110,11 +110,11 @@ func TestMergeKeepsTheNewerEntry(t *testing.T) {
 	clock := storetest.NewClock()
 	r := newRig(t, smallSlices(bolt.Options{Now: clock.Now}))
 	p := r.createTopic("t", func(c *store.Config) { c.IdempotencyMs = time.Hour.Milliseconds() })
-	r.appendRecordKeys(p, -5, 0)
+	r.appendWithIdempotencyKeys(p, -5, 0)
 	clock.Add(50 * time.Minute)
 	r.flushSlices(p, 0, 1)
 	clock.Add(10 * time.Minute)
-	if known := r.appendRecordKeys(p, -5, 0); known > 0 {
+	if known := r.appendWithIdempotencyKeys(p, -5, 0); known > 0 {
 		t.Errorf("%d keys are still known, want all expired", known)
 	}
 
@@ -136,8 +136,8 @@ func TestShortKeysBesideLongOnes(t *testing.T) {
 	p := r.createTopic("short", func(c *store.Config) { c.IdempotencyMs = 1000 })
 	hooks := r.createTopic("hooks", func(c *store.Config) { c.IdempotencyMs = 31 * 24 * time.Hour.Milliseconds() })
 	for n := range rounds {
-		r.appendRecordKeys(p, n*short, (n+1)*short)
-		r.appendRecordKeys(hooks, n, n+1)
+		r.appendWithIdempotencyKeys(p, n*short, (n+1)*short)
+		r.appendWithIdempotencyKeys(hooks, n, n+1)
 		r.maintainKeys()
 	}
 

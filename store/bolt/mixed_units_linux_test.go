@@ -192,7 +192,7 @@ func (c *mixedClient) appendWithKey() {
 	c.send(store.Unit{Key: c.newKey(p.Topic), Appends: []store.Append{c.newAppend(p)}})
 }
 
-func (c *mixedClient) appendWithRecordKeys() {
+func (c *mixedClient) appendWithPerRecordIdempotencyKeys() {
 	a, keys := c.newAppend(c.partition()), &store.RecordKeys{AtLeast: oneOf(c, 0, 0, time.Hour)}
 	for range a.Batch.Count {
 		keys.Texts = append(keys.Texts, c.key(a.Partition.Topic))
