@@ -155,6 +155,13 @@ func (j *Journal) Replay(after uint64, fn func(group uint64, payload []byte) err
 	if !j.readOnly {
 		j.writeErr = err
 	}
+
+	// The kernel has read the files ahead in large pieces, which have the effect that zeroWriteBytes is meant to prevent.
+	if err == nil && !j.readOnly && j.writeOffset > pageSize {
+		for _, f := range j.files {
+			f.evictFromCache()
+		}
+	}
 	return last, err
 }
 
