@@ -478,6 +478,8 @@ export interface paths {
          * Describe a topic
          * @description Returns a topic's settings and its number of partitions.
          *
+         *     For ten minutes after a topic was deleted, an append does not create it again. On a server that would otherwise do so, the 404 then has the header `Auto-Create: paused`.
+         *
          *     Scope: `produce` or `consume`.
          */
         get: operations["describeTopic"];
@@ -1024,6 +1026,8 @@ export interface paths {
         /**
          * Expire a producer in a partition
          * @description Expires the producer's state immediately, as if it had been idle for `producerExpiryMs`. To continue, the producer must use a higher epoch and start at sequence 0.
+         *
+         *     If the producer has a gap but no state in the partition, as after a wrong first batch, this only ends the finding about that gap.
          *
          *     Scope: `admin`.
          */
