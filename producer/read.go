@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -244,7 +245,7 @@ func (r *partitionReader) fetchJSON(ctx context.Context) (openapi.RecordList, er
 
 // awaitTopicForRead waits for a topic that request has found missing, and adjusts where the request starts.
 func (c *Client) awaitTopicForRead(ctx context.Context, topic string, request *Read) error {
-	if n, err := strconv.ParseInt(request.Offset, 10, 64); err != nil || n < 0 {
+	if _, err := strconv.ParseInt(request.Offset, 10, 64); err != nil || strings.HasPrefix(request.Offset, "-") {
 		// The topic does not exist yet, so all of its records will be newer than this read. Starting at Latest
 		// would skip the first ones.
 		request.Offset = Earliest
