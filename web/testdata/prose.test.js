@@ -32,6 +32,12 @@ test("the command that retries dead letters includes its target", () => {
   }
 });
 
+test("the command that ends a gap includes its partition", () => {
+  for (const command of ["oncelog producers expire 7 --topic t --partition 0", "oncelog producers expire 7 --topic=-t --partition 0"]) {
+    assert.deepEqual(splitAdvice(`Run ${command} to end this finding.`, { topic: "t" }), ["Run ", command, " to end this finding."]);
+  }
+});
+
 test("the command that creates a retry topic includes its name", () => {
   for (const command of ["oncelog topic create t-c-retry", "oncelog topic create -- -t-c-retry"]) {
     assert.deepEqual(splitAdvice(`Run ${command} first.`, { topic: "t", consumer: "c" }), ["Run ", command, " first."]);

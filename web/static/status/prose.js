@@ -26,7 +26,7 @@ export function localTimes(sentence) {
  * @returns {RegExp}
  */
 function commandPattern({ topic = "", consumer = "" }) {
-  const commands = "source show (?:-- )?[\\w.-]+|topic create (?:-- )?[\\w.-]+-retry\\b|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
+  const commands = "producers expire \\d+ --topic[ =][\\w.-]+|source show (?:-- )?[\\w.-]+|topic create (?:-- )?[\\w.-]+-retry\\b|(?:consumers|dead-letters|push|source|token|topic) [a-z]+|check|compact";
   const flags = "(?:(?: --to[ =][\\w.-]+)? --all| --scheduled| --scope [a-z]+| --dead-letter-topic TOPIC|(?: --[a-z]+ \\d+(?:/m)?)+)?";
   const names = `${topic} ${consumer}`.replace(/[^\w -]/g, "\\$&");
   const rest = consumer === "" ? flags : `(?:${flags} -- ${names}|(?: ${names})?${flags})`; // both forms of commandLine
@@ -67,7 +67,7 @@ export function withURL(line, url = location.origin + root) {
 const complete = new RegExp(`^oncelog (${[
   "token list", "token create --scope NAME", "(source show|topic create) NAME", "(push (pause|resume|show)|dead-letters list) NAME NAME", "push resend NAME NAME --all",
   "push update NAME NAME --(concurrency|rate) \\d+(/m)?", "consumers update NAME NAME --scheduled", "consumers seek NAME NAME --partition \\d+ --to \\d+",
-  "dead-letters retry NAME NAME --to[ =]NAME --all",
+  "dead-letters retry NAME NAME --to[ =]NAME --all", "producers expire \\d+ --topic[ =]NAME --partition \\d+",
 ].join("|").replaceAll("NAME", "\\S+")})$`);
 
 /**
