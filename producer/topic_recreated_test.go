@@ -2,6 +2,7 @@ package producer_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"maps"
@@ -9,6 +10,8 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strconv"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +21,8 @@ import (
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
+	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/stack"
 )
 
 // recreateTopic replaces the topic "t", as another program would.
@@ -295,6 +300,60 @@ func TestNoPartitionIsChosenWhileAutoCreationIsPaused(t *testing.T) {
 		w.createTopic("t")
 		wantFailure(t, future, producer.CodeUnknownTopic, openapi.NotApplied)
 	})
+}
+
+// A lateStore returns the results of deletions and lookups some time after it has made them, as Kafka does.
+type lateStore struct {
+	*memory.Store
+	deletionDelay, lookupDelay time.Duration
+}
+
+func (s lateStore) DeleteTopic(ctx context.Context, name string) error {
+	defer time.Sleep(s.deletionDelay)
+	return s.Store.DeleteTopic(ctx, name)
+}
+
+func (s lateStore) Topic(ctx context.Context, name string) (store.Topic, error) {
+	t, err := s.Store.Topic(ctx, name)
+	if err != nil {
+		time.Sleep(s.lookupDelay)
+	}
+	return t, err
+}
+
+// The record would wait in its batch until the topic has returned, and then be stored in partition 0.
+func TestNoPartitionIsChosenByALookupThatOverlapsTheStartOrEndOfThePause(t *testing.T) {
+	t.Parallel()
+	for name, late := range map[string]lateStore{
+		"deletion": {deletionDelay: 3 * time.Second},
+		"creation": {lookupDelay: 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				late.Store = w.store
+				s := must[*server.Server](t)(server.New(server.Options{AutoCreateTopics: 1}))
+				s.Serve(stack.New(late, stack.Options{}))
+				w.serve(s)
+
+				var operator sync.WaitGroup
+				defer operator.Wait()
+				operator.Go(func() {
+					c := mustClient(t, w)
+					noError(t, c.DeleteTopic(t.Context(), "t"))
+					time.Sleep(2 * time.Second)
+					must[openapi.Topic](t)(c.CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "t", Partitions: new(3)}))
+				})
+
+				p := w.producer(producer.WithLinger(10*time.Second), producer.WithBatchBytes(1000))
+				defer closeProducer(t, p)
+				time.Sleep(time.Second)
+				_, err := p.Send(t.Context(), keyedRecord(2, 3)).Wait(t.Context())
+				if !errors.Is(err, producer.CodeUnknownTopic) || !strings.Contains(err.Error(), "deleted a moment ago") {
+					t.Errorf("got %v, want unknown-topic with the deletion as its cause", err)
+				}
+			})
+		})
+	}
 }
 
 func TestProducerCreatesADeletedTopicOnceTheServerAllowsIt(t *testing.T) {
