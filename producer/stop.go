@@ -50,20 +50,21 @@ func (p *Producer) errIfStopped() *Error {
 	return &errCopy
 }
 
-// stopIfRecordCannotBeSkipped stops the producer from accepting records after Send has rejected one, and returns the
-// error to report. It does so only with [WithResume], or if [Producer.Next] was called for the topic. Such a
-// program uses sequence numbers as positions in its input, so a skipped record would make it resume at the wrong
-// position after a restart.
-func (p *Producer) stopIfRecordCannotBeSkipped(topic string, err *Error) *Error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+// numbersRecordsByInputPosition reports whether the program uses a topic's sequence numbers as positions in its input,
+// as with [WithResume] or after [Producer.Next]. If Send then rejects a record, it must accept no more, or the program
+// would resume at the wrong position after a restart.
+func (p *Producer) numbersRecordsByInputPosition(topic string) bool {
+	_, isPinned := p.pinnedPartition(topic)
+	return isPinned || p.cfg.resume
+}
 
-	if _, pinned := p.pinnedPartitions[topic]; !pinned && !p.cfg.resume {
-		return err
-	}
-
-	final := *err
+// stopAcceptingRecords fails all later writes, but still delivers the buffered records. It returns the error for the
+// rejected record that is the cause. The caller must hold no lock.
+func (p *Producer) stopAcceptingRecords(cause *Error) *Error {
+	final := *cause
 	final.Retryable = false
 	p.shutdownErr.CompareAndSwap(nil, &final)
+
+	p.warnOnceIfStopped()
 	return &final
 }
