@@ -32,8 +32,9 @@ func (peak *partitionCountPeak) overrides(d *openapi.Topic) bool {
 		return time.Since(peak.firstSeenAt) < maxResponseStaleness
 	}
 
-	// A topic in Kafka never loses partitions.
-	return d.ID == peak.topicID && (d.Partitions == peak.partitions || isKafkaTopic(d))
+	// A topic in Kafka never loses partitions, so a lower count for the same one is stale. An unchanged count must not
+	// replace the peak either, or firstSeenAt would start again at each refresh.
+	return d.ID == peak.topicID && (isKafkaTopic(d) || d.Partitions == peak.partitions)
 }
 
 // updatePartitionCount stores the count of a description, unless that may be stale. If missing is true, d has only the
