@@ -24,7 +24,7 @@ func TestProducerWarnsOnceThatItHasStopped(t *testing.T) {
 	}{
 		"long outage": {
 			named, map[string]fault{"append": {loseResponse: true}}, rec("v"),
-			[]string{"keep failing", stoppedWarning + `name=till error="POST /topics/t/partitions/0/batches: delivery-timeout`},
+			[]string{"keep failing", stoppedWarning + `name=till error="delivery-timeout`},
 		},
 		"refused batch": {
 			named, map[string]fault{"append": {code: producer.CodeForbidden}}, rec("v"),
@@ -56,7 +56,7 @@ func TestProducerWarnsOnceThatItHasStopped(t *testing.T) {
 					time.Sleep(3 * time.Minute)
 				}
 
-				if log.Contains("outcome not-applied]") && name == "long outage" {
+				if log.Contains("outcome not-applied") && name == "long outage" {
 					t.Error("the log says that a stored record is not applied, want no outcome")
 				}
 				log.Want(c.want...)

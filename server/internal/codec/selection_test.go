@@ -97,10 +97,11 @@ func TestPageThatStartsWithinABatch(t *testing.T) {
 		recs.Batches = append(recs.Batches, stored)
 	}
 
-	for from := int64(first); from < first+perBatch; from++ {
+	// A page starts before its first batch if the records in between were erased.
+	for from := int64(first - 2); from < first+perBatch; from++ {
 		for _, q := range []Selection{{Limit: 2}, {Limit: 100}, {Limit: 3, Filter: &match.Filter{Key: []byte("odd")}}} {
 			var want []string
-			for offset := from; offset < end && len(want) < q.Limit; offset++ {
+			for offset := max(from, first); offset < end && len(want) < q.Limit; offset++ {
 				if q.Filter == nil || offset%2 == 1 {
 					want = append(want, fmt.Sprint(offset, "=", offset))
 				}
