@@ -5,6 +5,7 @@ import functools
 import io
 import itertools
 import types
+from unittest import mock
 
 from test_worker import Case
 
@@ -36,6 +37,19 @@ class Yields:
 
     async def method(self, *_):
         yield
+
+
+class Proxy:
+    """Has the attributes of a function, as the decorators of wrapt do, but runs that function to its end."""
+
+    def __init__(self, function, run):
+        self.function, self.run = function, run
+
+    def __getattr__(self, name):
+        return getattr(self.function, name)
+
+    def __call__(self, *args):
+        self.run(self.function(*args))
 
 
 def without_parameters():
@@ -138,3 +152,15 @@ class HandlerTest(Case):
         self.run_worker(functools.wraps(note)(lambda record: list(note(record))), False, SERIAL)
         self.run_worker(types.coroutine(note), True, SERIAL)
         self.assertEqual(seen, [0, 1, 2] * 2)
+
+    def test_object_that_imitates_a_function_is_a_handler(self):
+        handlers = {
+            "mock": mock.Mock(spec=decorated),
+            "magic mock": mock.MagicMock(spec=decorated),
+            "proxy of a generator": Proxy(generator, list),
+            "proxy of a coroutine": Proxy(coroutine, asyncio.run),
+        }
+        for name, handler in handlers.items():
+            with self.subTest(name):
+                self.run_worker(handler, False, SERIAL)
+                self.assertEqual((self.committed(), self.values(self.dead)), ([(3, "")], []))

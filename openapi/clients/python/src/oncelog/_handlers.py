@@ -7,7 +7,9 @@ making dead letters.
 from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
-from inspect import CO_ITERABLE_COROUTINE, isasyncgenfunction, isawaitable, iscoroutinefunction, isgeneratorfunction
+from functools import partial
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, CO_ITERABLE_COROUTINE, isawaitable
+from types import FunctionType, MethodType
 
 _NEEDS_LOOP = "the handler is async, so use AsyncClient instead of Client"
 _GENERATOR_ADVICE = "the worker does not iterate over it, so use a function without yield (a transform calls tx.send)"
@@ -18,11 +20,12 @@ def check_handler(handler: Callable[..., object], has_loop: bool) -> None:
 
     Checking only the result would miss a generator with the wrong parameters, whose call fails like any other attempt.
     """
-    for function in handler, type(handler).__call__:
-        if _is_generator_function(function):
-            raise TypeError(f"the handler is a generator function; {_GENERATOR_ADVICE}")
-        if iscoroutinefunction(function) and not has_loop:
-            raise TypeError(_NEEDS_LOOP)
+    flags = _code_flags(handler) or _code_flags(type(handler).__call__)
+    is_async = flags & (CO_COROUTINE | CO_ITERABLE_COROUTINE)  # `types.coroutine` makes a generator awaitable
+    if is_async and not has_loop:
+        raise TypeError(_NEEDS_LOOP)
+    if flags & (CO_GENERATOR | CO_ASYNC_GENERATOR) and not is_async:
+        raise TypeError(f"the handler is a generator function; {_GENERATOR_ADVICE}")
 
 
 def check_returned(returned: object, has_loop: bool) -> None:
@@ -38,10 +41,17 @@ def check_returned(returned: object, has_loop: bool) -> None:
         raise TypeError(f"the handler has returned a generator; {_GENERATOR_ADVICE}")
 
 
-def _is_generator_function(function: object) -> bool:
-    """A function with `types.coroutine` does not count, because AsyncClient awaits its result."""
-    is_awaited = getattr(getattr(function, "__code__", None), "co_flags", 0) & CO_ITERABLE_COROUTINE
-    return isasyncgenfunction(function) or (isgeneratorfunction(function) and not is_awaited)
+def _code_flags(function: object) -> int:
+    """Returns the flags of the code that a call runs, or 0 unless it is a plain function, a method or a partial.
+
+    `inspect` and `isinstance` would also accept a mock or a proxy, which has the attributes of a function but runs
+    other code. Only the result of a call shows what such a handler does.
+    """
+    if type(function) is partial:
+        return _code_flags(function.func)
+    if type(function) is MethodType:
+        return _code_flags(function.__func__)
+    return function.__code__.co_flags if type(function) is FunctionType else 0
 
 
 def _has_ended(resumable: object) -> bool:
