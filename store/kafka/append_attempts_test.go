@@ -128,6 +128,25 @@ func TestRetryWithinTheSameMillisecondIsADuplicate(t *testing.T) {
 	wantCommitted(t, "the same append again", s, plain, false)
 }
 
+func TestDifferentBatchesWithinTheSameMillisecondAreAllNew(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	useStoppedClock(s)
+	id, err := s.InitProducer(t.Context(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	first, second := createDescribedTopic(t, s, 2).Name, createDescribedTopic(t, s, 1).Name
+	for _, p := range []store.Partition{{Topic: first}, {Topic: first, Number: 1}, {Topic: second}} {
+		for seq := range int64(2) {
+			if ack, err := appendSequenced(t.Context(), s, p, id.ID, seq, "x"); err != nil || ack.Duplicate {
+				t.Errorf("sequence %d in %+v got %+v, %v; want no duplicate", seq, p, ack, err)
+			}
+		}
+	}
+}
+
 // The stored batch has the timestamp of the request's own attempt, which must not excuse it from the comparison.
 func TestKeyReusedWithinTheSameMillisecond(t *testing.T) {
 	t.Parallel()
@@ -264,6 +283,10 @@ func transactionalWrites(t *testing.T, s *kafka.Store) map[string]store.Unit {
 	t.Helper()
 	writes := keyedAndNamedWrites(t, s)
 	writes["worker"] = newTransformer(t, s, 1).transaction(0)
+
+	anyPayload := keyedAndNamedWrites(t, s)["key"]
+	anyPayload.Key.AnyPayload = true
+	writes["key for any payload"] = anyPayload
 	return writes
 }
 
