@@ -58,6 +58,7 @@ func (c *attemptClock) timestampFor(key batchKey) *attemptTimestamp {
 }
 
 // decideDuplicate corrects ack.Duplicate if the stored batch has the timestamp of one of the request's own attempts.
+// If several requests have that timestamp, the first to get here is the original, and the others are duplicates.
 func (p *pendingAppend) decideDuplicate(ack *store.Ack) {
 	for _, attempt := range p.attempts {
 		if attempt.sentAt.UnixMilli() == ack.AppendedAt.UnixMilli() {

@@ -5,7 +5,7 @@ export async function askLimits(server, deadline, signal) {
     const capabilities = new Set(answer.capabilities);
     return {
         closesTopics: capabilities.has("streams"),
-        // Only a gateway has "done" without "streams", which is the older of the two on other servers.
+        // Only a gateway has "done" without "streams". Every release of a single server with "done" has both.
         isGateway: capabilities.has("done") && !capabilities.has("streams"),
         takesPositions: capabilities.has("positions"),
         releasesByGeneration: capabilities.has("release"),

@@ -27,7 +27,7 @@ class Limits:
 
     @property
     def is_gateway(self) -> bool:
-        """Only a gateway has "done" without "streams", which is the older of the two on other servers."""
+        """Only a gateway has "done" without "streams". Every release of a single server with "done" has both."""
         return "done" in self.capabilities and not self.closes_topics
 
     def require(self, capability: str, feature: str, since: str = "0.5") -> None:
