@@ -61,15 +61,17 @@ class CommitTest(Case):
 
 
 class FailureTest(Case):
-    def test_letters_that_are_due_share_a_transaction(self):
+    def give_up_eight_records(self, most_letters):
+        """Returns how many letters each transaction had. A proxy refuses those with more than `most_letters`."""
         topic, dead, sizes, failed = self.keyed("abcdefgh"), self.topic("dead"), [], threading.Barrier(8, timeout=50)
         self.log.close_topic(topic)
 
         def hold_the_first(request, pass_on):
-            if request.url.path == "/transactions":
-                self.wait_for(lambda: sum("has failed" in line for line in said.output) == 8)
-                sizes.append(request.content.count(b"oncelog-origin"))
-            return pass_on()
+            if request.url.path != "/transactions":
+                return pass_on()
+            self.wait_for(lambda: sum("has failed" in line for line in said.output) == 8)
+            sizes.append(letters := request.content.count(b"oncelog-origin"))
+            return httpx.Response(413) if letters > most_letters else pass_on()
 
         def handle(_):
             failed.wait()
@@ -78,8 +80,20 @@ class FailureTest(Case):
         options = {"concurrency": 8, "dead_letter_topic": dead, "max_attempts": 1}
         with self.assertLogs("oncelog") as said:
             self.background(topic, handle, self.intercepted(hold_the_first), **options).result()
-        self.assertEqual((sum(sizes), len(self.log.list_dead_letters(topic, "c")["items"])), (8, 8))
+
+        logged = sum("has become a dead letter" in line for line in said.output)
+        self.assertEqual((len(self.log.list_dead_letters(topic, "c")["items"]), logged), (8, 8))
+        return sizes
+
+    def test_letters_that_are_due_share_a_transaction(self):
+        sizes = self.give_up_eight_records(most_letters=8)
+        self.assertEqual(sum(sizes), 8)
         self.assertLess(len(sizes), 4)
+
+    def test_letters_are_stored_one_by_one_if_their_transaction_is_refused(self):
+        sizes = self.give_up_eight_records(most_letters=1)
+        self.assertGreater(max(sizes), 1)
+        self.assertEqual(sizes.count(1), 8)
 
     def test_exit_in_a_handler_commits_the_other_calls(self):
         topic, begun = self.keyed("abc"), []
