@@ -20,7 +20,7 @@ PARTITIONS = 4
 # With these settings, a batch is held back until somebody waits, however slowly the records come.
 HOLD_BACK = {
     "_pace._MAX_DELAY": 600,
-    "_pace._MAX_PATIENCE_SHARE": 10,
+    "_pace._MAX_DELAY_SHARE": 10,
     "_pace._MIN_UNSETTLED": 1,
     "_pace._MIN_RECORDS_PER_STEP": 0,
     "_combiner._MIN_BUSY_LANES": 1,

@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable, Sized
 
 _MAX_DELAY = 0.05  # seconds for which a batch may be held back
-_MAX_PATIENCE_SHARE = 0.01  # of `give_up_after`, so that a record keeps its time for retries
+_MAX_DELAY_SHARE = 0.01  # the share of `give_up_after` that the delay may take, so that time is left for retries
 _MIN_UNSETTLED = 100  # records; with fewer on their way, none is held back
-_STEP = 0.004  # seconds between two looks at the program's pace
-_MIN_RECORDS_PER_STEP = 30
+_STEP = 0.004  # seconds between two checks of how fast the program sends
+_MIN_RECORDS_PER_STEP = 30  # with fewer, a batch would grow too slowly to be worth the delay
 
 
 class Pace:
@@ -24,7 +24,7 @@ class Pace:
     """
 
     def __init__(self, lock: threading.RLock, unsettled: Sized, give_up_after: float) -> None:
-        self.max_delay = min(_MAX_DELAY, _MAX_PATIENCE_SHARE * give_up_after)
+        self.max_delay = min(_MAX_DELAY, _MAX_DELAY_SHARE * give_up_after)
         self._unsettled = unsettled
         self._sent = 0  # the number of the latest record
         self._released = 0  # the records up to this number are not held back
@@ -44,7 +44,7 @@ class Pace:
         return number <= self._released
 
     def gather(self, until: float, may_hold_back: Callable[[], bool]) -> None:
-        """Waits while more records pour in, and `may_hold_back` allows it."""
+        """Waits while the program keeps sending quickly and `may_hold_back` allows it, but only to about `until`."""
         while time.monotonic() < until and len(self._unsettled) >= _MIN_UNSETTLED and may_hold_back():
             before = self._sent
             self._has_released.wait(_STEP)
