@@ -7,7 +7,7 @@ import httpx
 from test_calls import Case
 from test_positions import RollbackCase
 
-from oncelog import Error
+from oncelog import Client, Error
 from oncelog._record import partition_of
 from oncelog._topics import Shape, _reconcile
 
@@ -201,6 +201,33 @@ class AutoCreateTest(StoppedClockCase):
                 write(log, topic, KEY_OF_LAST_PARTITION)
 
         self.assertEqual(methods, ["GET"] * 3)
+
+    def test_import_routes_no_record_while_the_server_would_not_create_its_topic(self):
+        topic = self.topic(partitions=3)
+        self.log.delete_topic(topic)
+
+        def create_again(response):
+            if response.status_code == 404:
+                self.log.create_topic(topic, 3)
+
+        hooks = {"response": [create_again]}
+        with self.assertCode("unknown-topic"):
+            with Client(self.server.url, producer=topic, resume=True, event_hooks=hooks) as log:
+                send(log, topic, KEY_OF_LAST_PARTITION)
+
+        self.assertEqual(self.values(topic), [])
+
+    def test_deleted_topic_does_not_stop_a_named_producer_in_others(self):
+        deleted, other = self.name + "-deleted", self.name + "-other"
+        log = self.client(self.server.url, producer=self.name)
+        send(log, deleted, None)
+        self.now += 2
+
+        self.log.delete_topic(deleted)
+        with self.assertCode("out-of-order-sequence"):
+            send(log, deleted, None)
+
+        self.assertEqual(send(log, other, None).offset, 0)
 
 
 class ShrunkTopicTest(StoppedClockCase, RollbackCase):

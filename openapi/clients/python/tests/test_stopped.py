@@ -66,6 +66,24 @@ class StoppedTest(WarningsCase):
 
                 self.assert_one_warning(f"at all.*{code}")
 
+    def test_record_behind_a_failed_lookup_does_not_take_the_failed_ones_place(self):
+        behind = []
+
+        def create_topic_and_send(response):
+            if response.status_code == 404:
+                behind.append(log.send(self.topic(), "second"))
+
+        log = Client(self.server.url, producer=self.name, event_hooks={"response": [create_topic_and_send]})
+        self.addCleanup(self.close_quietly, log)
+        log.place(self.name)
+
+        with self.assertCode("unknown-topic"):
+            log.send(self.name, "first").result()
+        with self.assertCode("stopped"):
+            behind[0].result()
+
+        self.assertEqual(self.values(self.name), [])
+
     def test_producer_without_a_name_goes_on(self):
         topic, send = self.topic(), self.careless()
 
@@ -82,6 +100,22 @@ class StoppedTest(WarningsCase):
         send(topic, 2)
 
         self.assertEqual((self.values(topic), self.warnings("has stopped")), ([1], []))
+
+    def test_records_behind_the_end_of_a_stream_are_no_stop(self):
+        topic, behind = self.topic(), []
+
+        def send_behind_refusal(response):
+            if response.status_code == 409:
+                behind.append(log.send(topic, 3))
+
+        log = Client(self.server.url, producer=topic, event_hooks={"response": [send_behind_refusal]})
+        self.addCleanup(self.close_quietly, log)
+        log.send(topic, 1).result()
+        self.log.close_topic(topic)
+
+        codes = [log.send(topic, 2).exception().code, behind[0].exception().code]
+
+        self.assertEqual((codes, self.warnings("has stopped")), (["topic-closed", "stopped"], []))
 
 
 class DefaultLoggingTest(Program):

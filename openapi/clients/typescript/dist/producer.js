@@ -1,8 +1,9 @@
 import { Combiner } from "./combiner.js";
-import { hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
+import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
 import { Lane } from "./lane.js";
 import { encode, route } from "./record.js";
 import { Resumer } from "./resume.js";
+import { deletedTopic } from "./topics.js";
 export class Producer {
     #topics;
     #backlog;
@@ -140,7 +141,7 @@ export class Producer {
     async #routeLater(topic, waiting) {
         this.#unrouted.set(topic, waiting);
         try {
-            const shape = await this.#topics.get(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
+            const shape = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
             if (this.#resumer)
                 await this.#resumer.load();
             for (const sent of waiting)
@@ -153,6 +154,15 @@ export class Producer {
                 this.#backlog.reject(sent, error);
         }
         this.#unrouted.delete(topic);
+    }
+    #lookUp(topic, options) {
+        return this.#topics.get(topic, options).catch((error) => {
+            // After `place`, a failed lookup stops a named producer in all topics. One deleted stream must stop only its own lane.
+            const routesKeys = this.#ids.name === undefined || this.#resumer;
+            if (routesKeys || !autoCreatePauses.has(error))
+                throw error;
+            return deletedTopic;
+        });
     }
     /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
     #expireUnrouted(waiting, retryAt, error) {
@@ -203,7 +213,7 @@ export class Producer {
             throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
         }
         this.#counted = true;
-        await this.#topics.get(topic); // records sent before may be waiting for it too
+        await this.#lookUp(topic); // records sent before may be waiting for it too
         const lane = this.#lanes.get(topic)?.get(partition);
         await lane?.work; // or the program would send their lines again
         // It returns a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.

@@ -1,13 +1,13 @@
 // The producer: it puts each record into the lane of its partition, which sends it in the background.
 import type { Backlog, Sent } from "./backlog.js";
 import { Combiner } from "./combiner.js";
-import { hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
+import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "./errors.js";
 import type { Identities, Place } from "./identities.js";
 import { Lane, type Shared } from "./lane.js";
 import { type Ack, encode, route, type SendOptions } from "./record.js";
 import { Resumer } from "./resume.js";
 import type { Server } from "./server.js";
-import type { Shape, Topics } from "./topics.js";
+import { deletedTopic, type LookupOptions, type Shape, type Topics } from "./topics.js";
 
 export interface ProducerOptions {
   /**
@@ -157,7 +157,7 @@ export class Producer {
   async #routeLater(topic: string, waiting: Sent[]): Promise<void> {
     this.#unrouted.set(topic, waiting);
     try {
-      const shape = await this.#topics.get(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
+      const shape = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
       if (this.#resumer) await this.#resumer.load();
       for (const sent of waiting) this.#route(sent, shape);
     } catch (error) {
@@ -165,6 +165,15 @@ export class Producer {
       for (const sent of waiting) this.#backlog.reject(sent, error);
     }
     this.#unrouted.delete(topic);
+  }
+
+  #lookUp(topic: string, options?: LookupOptions): Promise<Shape> {
+    return this.#topics.get(topic, options).catch((error: OncelogError) => {
+      // After `place`, a failed lookup stops a named producer in all topics. One deleted stream must stop only its own lane.
+      const routesKeys = this.#ids.name === undefined || this.#resumer;
+      if (routesKeys || !autoCreatePauses.has(error)) throw error;
+      return deletedTopic;
+    });
   }
 
   /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
@@ -217,7 +226,7 @@ export class Producer {
       throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
     }
     this.#counted = true;
-    await this.#topics.get(topic); // records sent before may be waiting for it too
+    await this.#lookUp(topic); // records sent before may be waiting for it too
     const lane = this.#lanes.get(topic)?.get(partition);
     await lane?.work; // or the program would send their lines again
 

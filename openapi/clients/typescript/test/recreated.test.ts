@@ -90,6 +90,33 @@ test("no record is routed while the server would not create its topic", async (t
   assert.deepEqual(counted.mock.calls.map((call) => call.arguments[1]?.method), ["GET", "GET", "GET"]);
 });
 
+test("an import routes no record while the server would not create its topic", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const name = await autoCreating.topic("paused-import", [], { partitions: 3 });
+  await autoCreating.client().deleteTopic(name);
+  const thenCreateAgain: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    if (response.status === 404) await autoCreating.topic(name, [], { partitions: 3 });
+    return response;
+  };
+  const log = new Client(autoCreating.server.url, { ...quiet, producer: name, resume: true, fetch: thenCreateAgain });
+
+  await assert.rejects(log.send(name, 1, { key: "key" }), { code: "unknown-topic" });
+});
+
+test("a deleted topic does not stop a named producer in others", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const [clock, log] = [stopClock(t), new Client(autoCreating.server.url, { ...quiet, producer: "of-streams" })];
+  await log.place("deleted-stream", 0);
+  await log.send("deleted-stream", 1);
+  clock.now += 2_000;
+
+  await autoCreating.client().deleteTopic("deleted-stream");
+  await assert.rejects(log.send("deleted-stream", 2), { code: "out-of-order-sequence" });
+
+  assert.equal((await log.send("other-stream", 1)).offset, 0);
+});
+
 test("a write to a deleted topic drops its count", async () => {
   const [log, name] = [client(), await topic("deleted", [], { partitions: 3 })];
   await log.append(name, 1);

@@ -83,3 +83,20 @@ test("the end of a stream is no stop", async (t) => {
   await assert.rejects(log.send(name, 2), { code: "topic-closed" });
   assert.deepEqual(warnings(), []);
 });
+
+test("the records behind the end of a stream are no stop", async (t) => {
+  const name = await topic("ended-with-backlog");
+  let behind: Promise<unknown> | undefined;
+  const sendBehindRefusal: typeof fetch = async (to, init) => {
+    const response = await fetch(to, init);
+    if (response.status === 409) behind ??= log.send(name, 3).catch((error) => error.code);
+    return response;
+  };
+  const { log, send, warnings } = careless(t, { producer: name, fetch: sendBehindRefusal });
+  await send(name, 1);
+  await client().closeTopic(name);
+
+  await assert.rejects(log.send(name, 2), { code: "topic-closed" });
+
+  assert.deepEqual([await behind, warnings()], ["stopped", []]);
+});

@@ -12,7 +12,7 @@ export interface Shared {
     /** Returns the error that the program gets for a failed batch. */
     explain(lane: Lane, error: unknown): unknown;
     ids: Identities;
-    /** Called when a batch of a named producer has failed, after which the lane sends no more. */
+    /** Called for the first failed batch of a named producer, after which the lane sends no more. */
     onStopped(lane: Lane, error: unknown): void;
     /** Called when a lane has no more records, and its topic is closed. */
     onClosed(lane: Lane): Promise<void>;

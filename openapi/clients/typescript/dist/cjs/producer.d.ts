@@ -2,7 +2,7 @@ import type { Backlog } from "./backlog.js";
 import type { Identities, Place } from "./identities.js";
 import { type Ack, type SendOptions } from "./record.js";
 import type { Server } from "./server.js";
-import type { Topics } from "./topics.js";
+import { type Topics } from "./topics.js";
 export interface ProducerOptions {
     /**
      * A name that no other running program uses. The server remembers what `send` has stored under it. The client claims it

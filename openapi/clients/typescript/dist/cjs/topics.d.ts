@@ -7,10 +7,12 @@ export interface Shape {
     /** The server is a gateway. */
     inKafka: boolean;
 }
-interface LookupOptions {
+export interface LookupOptions {
     signal?: AbortSignal | undefined;
     deadline?: Deadline;
 }
+/** Stands in for a topic that was deleted recently. Its partition count is unknown, so it must not route keys. */
+export declare const deletedTopic: Shape;
 /** Remembers the topics that are open. */
 export declare class Topics {
     #private;
@@ -29,4 +31,3 @@ export declare class Topics {
     /** Makes the next call of `get` ask again, if the server lacks the topic, or one of its known partitions. */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;
 }
-export {};

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Topics = void 0;
+exports.Topics = exports.deletedTopic = void 0;
 // What a writer knows of its topics.
 const deadline_js_1 = require("./deadline.js");
 const errors_js_1 = require("./errors.js");
@@ -13,6 +13,8 @@ const refreshMs = 300_000;
 /** For how long after a topic was created or has grown a response may not show that. */
 const maxStalenessMs = 60_000;
 const defaultBatchBytes = 1 << 20;
+/** Stands in for a topic that was deleted recently. Its partition count is unknown, so it must not route keys. */
+exports.deletedTopic = { partitions: 1, maxBatchBytes: defaultBatchBytes, inKafka: false };
 /** Kafka does not record when a topic was created. */
 const isInKafka = (topic) => topic.createdAt === undefined;
 /**
@@ -117,7 +119,7 @@ class Topics {
         catch (error) {
             if (!(0, errors_js_1.hasCode)(error, "unknown-topic"))
                 throw error;
-            // During the pause, only another program can create the topic, and it may choose any number of partitions.
+            // For a while after a deletion, only another program can create the topic, with any number of partitions.
             const isPaused = errors_js_1.autoCreatePauses.has(error);
             const limits = isPaused ? undefined : await (0, limits_js_1.askLimits)(this.#server, deadline, signal);
             const partitions = limits?.newPartitions(topic);
