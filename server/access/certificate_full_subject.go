@@ -38,6 +38,18 @@ func isShortenedByPkix(subject *pkix.Name) bool {
 	return commonNames > 1 || serialNumbers > 1
 }
 
+// hasGrantForShortenedSubject reports whether a certificate is named by its full subject, while the grants file has the
+// shorter name that package pkix prints for it.
+func hasGrantForShortenedSubject(callers *callerTable, cert *x509.Certificate) bool {
+	isNamedBySubject := len(cert.URIs)+len(cert.DNSNames)+len(cert.EmailAddresses) == 0
+	if !isNamedBySubject || !isShortenedByPkix(&cert.Subject) {
+		return false
+	}
+
+	caller := callers.findByCertificate(pkixSubjectNames(&cert.Subject))
+	return caller != nil && caller.Grant != ""
+}
+
 // A rawAttribute is an attribute of a subject, with its value as the certificate encodes it.
 type rawAttribute struct {
 	Type  asn1.ObjectIdentifier
