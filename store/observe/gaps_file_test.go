@@ -55,6 +55,12 @@ func TestClosedGapStaysClosedAfterACrash(t *testing.T) {
 				r.fillGapAndRaiseEpoch(pid)
 			}
 		},
+		"a gap that is closed together with an unsaved one": func(r *rig, _ func()) {
+			pid := r.leaveGap()
+			r.wantCommit(store.CodeOutOfOrderSequence, appendOf(q, pid, 0, 1, "a", 1))
+			r.wantCommit("", appendOf(p, pid, 0, 1, "a", 2), appendOf(q, pid, 0, 0, "a", 1))
+			r.wantCommit("", appendOf(p, pid, 1, 0, "a", 1))
+		},
 		"a gap that is no finding yet": func(r *rig, _ func()) {
 			pid := r.newProducer()
 			r.wantCommit(store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 3, "a", 1))

@@ -1,0 +1,22 @@
+package observe_test
+
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// A named producer's state cannot expire, and the records of its gap are still missing.
+func TestRefusedExpiryKeepsTheGap(t *testing.T) {
+	withRig(t, func(r *rig) {
+		till := r.claim("till")
+		r.wantCommit("", appendOf(p, till.ID, till.Epoch, 0, "a", 1))
+		r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, till.ID, till.Epoch, 3, "a", 1))
+
+		expiry, _ := store.As[store.Expiry](r.Engine)
+		if err := expiry.ExpireProducer(r.t.Context(), p, till.ID); store.CodeOf(err) != store.CodeInvalidArgument {
+			r.t.Errorf("ExpireProducer = %v, want the code %q", err, store.CodeInvalidArgument)
+		}
+		r.expectOpenTroubles(1)
+	})
+}
