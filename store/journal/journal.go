@@ -156,8 +156,10 @@ func (j *Journal) Replay(after uint64, fn func(group uint64, payload []byte) err
 		j.writeErr = err
 	}
 
-	// The kernel has read the files ahead in large pieces, which have the effect that zeroWriteBytes is meant to prevent.
-	if err == nil && !j.readOnly && j.writeOffset > pageSize {
+	// Reading the files has cached them in large pieces, and the kernel would count a whole piece as written for each
+	// small append; see zeroWriteBytes. A log without frames is usually new, and still cached in small pieces.
+	hasFrames := j.writeOffset > pageSize
+	if err == nil && !j.readOnly && hasFrames {
 		for _, f := range j.files {
 			f.evictFromCache()
 		}
