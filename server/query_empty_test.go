@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -28,5 +29,24 @@ func TestEmptyParameterIsCalledEmpty(t *testing.T) {
 	got := e.unchecked().doJSON("POST", p+"/erase", `{"offsets":[0],"cursor":""}`).wantProblem(malformed)
 	if !strings.Contains(got.Detail, "is empty") {
 		t.Errorf("erase: got %q, want it to call the cursor empty", got.Detail)
+	}
+}
+
+func TestLastEventIDOverridesAnEmptyCursor(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	p := e.createTopic("t")
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":"earlier"}]}`).wantStatus(200)
+	header := fmt.Sprint("Last-Event-ID: ", decodeBody[map[string]any](e.get("/topics/t/records"))["cursor"])
+	e.doJSON("POST", p+"/batches", `{"records":[{"value":"later"}]}`).wantStatus(200)
+
+	next, _ := e.unchecked().openEventStream(t.Context(), "/topics/t/records?cursor=", header)
+	if got := nextRecordEvent(t, next).data; !strings.Contains(got, "later") || strings.Contains(got, "earlier") {
+		t.Errorf("got the event %s, want only the later record", got)
+	}
+
+	// Only an event stream uses the header.
+	if got := e.unchecked().get("/topics/t/records?cursor=", header).wantProblem(malformed); !strings.Contains(got.Detail, "is empty") {
+		t.Errorf("got %q, want it to call the cursor empty", got.Detail)
 	}
 }
