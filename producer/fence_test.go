@@ -1,6 +1,7 @@
 package producer_test
 
 import (
+	"errors"
 	"net/http"
 	"testing"
 
@@ -29,6 +30,11 @@ func TestReplacedProducerCannotWrite(t *testing.T) {
 
 		noError(t, write(t.Context(), current, rec("new")))
 		w.wantLog(0, "old", "new")
+
+		// Only a fenced Send stops the producer.
+		if errors.Is(old.Flush(t.Context()), producer.CodeStopped) {
+			log.Want(stoppedWarning)
+		}
 		log.Want()
 	})
 }

@@ -57,7 +57,7 @@ func TestResumeLogsTheErrorOfCloseOnce(t *testing.T) {
 		for range 2 {
 			wantErrorContaining(t, p.Close(t.Context()), producer.CodeUnknownTopic)
 		}
-		log.Want("misspelt")
+		log.Want(stoppedWarning, `the import is incomplete" name=importer error="POST /topics/misspelt`)
 	})
 }
 

@@ -29,7 +29,7 @@ func TestNextExplainsAWaitThatCannotEnd(t *testing.T) {
 		_, err := first.Wait(t.Context())
 		wantErrorContaining(t, err, producer.CodeDeliveryTimeout, "after Next", "only 2 of its 5 records", "WithResume")
 		wantErrorContaining(t, p.Close(t.Context()), producer.CodeDeliveryTimeout, "after Next")
-		logged.Want()
+		logged.Want(stoppedWarning)
 	})
 }
 
