@@ -23,23 +23,22 @@ func TestProducerWarnsOnceThatItHasStopped(t *testing.T) {
 		want    []string
 	}{
 		"long outage": {
-			named, map[string]fault{"append": {loseResponse: true}}, rec("v"),
+			named,
+			map[string]fault{"append": {loseResponse: true}},
+			rec("v"),
 			[]string{"keep failing", stoppedWarning + `name=till error="delivery-timeout`},
 		},
 		"refused batch": {
-			named, map[string]fault{"append": {code: producer.CodeForbidden}}, rec("v"),
-			[]string{stoppedWarning + "name=till"},
+			named, map[string]fault{"append": {code: producer.CodeForbidden}}, rec("v"), []string{stoppedWarning + "name=till"},
 		},
 		"invalid record of a resumed input": {
 			append(named, producer.WithResume()), nil, recTo(-1, "v"), []string{stoppedWarning + "name=till"},
 		},
 		"refused token": {
-			nil, map[string]fault{"append": {code: producer.CodeUnauthenticated}}, rec("v"),
-			[]string{stoppedWarning + "error="},
+			nil, map[string]fault{"append": {code: producer.CodeUnauthenticated}}, rec("v"), []string{stoppedWarning + "error="},
 		},
 		"refused producer ID": {
-			nil, map[string]fault{"allocate": {code: producer.CodeForbidden}}, rec("v"),
-			[]string{stoppedWarning + "error="},
+			nil, map[string]fault{"allocate": {code: producer.CodeForbidden}}, rec("v"), []string{stoppedWarning + "error="},
 		},
 		"failure that does not stop it": {nil, map[string]fault{"append": {code: producer.CodeForbidden}}, rec("v"), nil},
 		"invalid record without resume": {named, nil, recTo(-1, "v"), nil},

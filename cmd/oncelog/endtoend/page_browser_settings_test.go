@@ -60,6 +60,7 @@ func TestPageWorksInAnOlderBrowser(t *testing.T) {
 }
 
 func TestPageDoesNotBlameTheServerForItsOwnErrors(t *testing.T) {
+	t.Parallel()
 	for name, missing := range map[string]string{
 		"at the start":  "Object.hasOwn",
 		"in a request":  "window.TextDecoderStream",
