@@ -102,7 +102,7 @@ func (s inputSummary) isPartOfRunThatWrote(at ResumeProgress) bool {
 // logResumeResult logs the error that Close returns, because a program that defers Close never sees it. After a
 // success, it warns of stored records that were not in the input.
 func (p *Producer) logResumeResult(err error) {
-	log := p.cfg.warningLog()
+	log := p.client.warningLog()
 	if err != nil {
 		log.Error("oncelog: the import is incomplete", slog.String("name", p.cfg.name), slog.Any("error", err))
 		return

@@ -26,7 +26,7 @@ func (p *Producer) warnOnceIfStopped() {
 	}
 
 	cause.Outcome = "" // not-applied is true of later writes, but the failed one may be stored
-	log := p.cfg.warningLog()
+	log := p.client.warningLog()
 	if p.cfg.name != "" {
 		log = log.With(slog.String("name", p.cfg.name))
 	}
