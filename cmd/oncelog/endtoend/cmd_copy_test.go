@@ -377,8 +377,8 @@ func TestOnlyTheSameCallerResumesACopy(t *testing.T) {
 	root := to.env
 	to.env = []string{tokenVariable + "=" + to.createToken("--scope", "consume", "--name", "reader")}
 	output := to.startCommand("copy", from.url, to.url).wait(exitFailure)
-	if !strings.HasPrefix(output, "oncelog: this needs the scope produce") {
-		t.Errorf("copy printed %q, want it to ask for the scope produce", output)
+	if !strings.HasPrefix(output, "oncelog: "+to.url+": this needs the scope produce") {
+		t.Errorf("copy printed %q, want it to name the target and ask for the scope produce", output)
 	}
 
 	to.env = []string{tokenVariable + "=" + first}
