@@ -10,13 +10,17 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-const usualBatchBytes = 256 << 10
+const (
+	usualBatchBytes   = 256 << 10
+	grownBatchBytes   = 512 << 10
+	importBufferBytes = 6 << 20
+)
 
 // importMiB sends records of 16 KiB to one partition as fast as a producer with a small buffer takes them. It checks
 // that each is stored once and in order, and returns the sizes of the requests.
 func (w *world) importMiB(mib int, opts ...producer.Option) (sizes []int) {
 	w.t.Helper()
-	defaults := []producer.Option{producer.WithTransport(w.network), producer.WithBufferBytes(6 << 20)}
+	defaults := []producer.Option{producer.WithTransport(w.network), producer.WithBufferBytes(importBufferBytes)}
 	p := must[*producer.Producer](w.t)(producer.New("http://oncelog.test", append(defaults, opts...)...))
 
 	r := keyedRecord(0, 3)
@@ -63,7 +67,7 @@ func TestBatchesGrowOnlyIfTheServerIsFast(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
 				largest := slices.Max(w.importMiB(16, c.prepare(w)...))
-				if grew := largest > usualBatchBytes; grew != c.grows || largest > 2*usualBatchBytes {
+				if grew := largest > usualBatchBytes; grew != c.grows || largest > grownBatchBytes {
 					t.Errorf("the largest batch had %d bytes, want more than 256 KiB: %t, and at most 512 KiB", largest, c.grows)
 				}
 			})
@@ -108,6 +112,11 @@ func TestBatchesShrinkAgainIfTheServerSlowsDown(t *testing.T) {
 // The proxy does not say what its limit is.
 func TestBatchesStopGrowingAfterAProxysRefusal(t *testing.T) {
 	t.Parallel()
+
+	// Only the batches that have begun before the first refusal are too large. Those are the full ones in the buffer,
+	// and the open one, which keeps its size and is filled later.
+	const maxRefused = importBufferBytes/grownBatchBytes + 1
+
 	for _, options := range [][]producer.Option{nil, {producer.WithName("importer"), producer.WithResume()}} {
 		inWorld(t, func(t *testing.T, w *world) {
 			w.setFaults(func(r request) fault {
@@ -117,10 +126,9 @@ func TestBatchesStopGrowingAfterAProxysRefusal(t *testing.T) {
 				return fault{}
 			})
 
-			// Only the batches that are in the buffer at the first refusal are too large.
 			refused := slices.DeleteFunc(w.importMiB(32, options...), func(size int) bool { return size <= 300<<10 })
-			if len(refused) == 0 || len(refused) > 12 {
-				t.Errorf("with %d options, the proxy refused %d batches, want 1 to 12", len(options), len(refused))
+			if len(refused) == 0 || len(refused) > maxRefused {
+				t.Errorf("with %d options, the proxy refused %d batches, want 1 to %d", len(options), len(refused), maxRefused)
 			}
 		})
 	}
