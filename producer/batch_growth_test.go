@@ -113,8 +113,8 @@ func TestBatchesShrinkAgainIfTheServerSlowsDown(t *testing.T) {
 func TestBatchesStopGrowingAfterAProxysRefusal(t *testing.T) {
 	t.Parallel()
 
-	// Only the batches that have begun before the first refusal are too large. Those are the full ones in the buffer,
-	// and the open one, which keeps its size and is filled later.
+	// Only the batches that were started before the first refusal are too large. Those are the full batches in the
+	// buffer, and the open batch, which keeps its larger size limit and is filled later.
 	const maxRefused = importBufferBytes/grownBatchBytes + 1
 
 	for _, options := range [][]producer.Option{nil, {producer.WithName("importer"), producer.WithResume()}} {
