@@ -11,7 +11,6 @@ from typing import Any
 
 from ._callbacks import Callbacks
 from ._exit import relax
-from ._pace import Pace
 from ._record import Ack, Outgoing
 from ._server import Error
 
@@ -26,17 +25,9 @@ class Outcome(Future[Ack]):
     """
 
     def __init__(
-        self,
-        record: Outgoing,
-        deadline: float,
-        lock: AbstractContextManager[Any],
-        callbacks: Callbacks,
-        pace: Pace,
-        muted: bool,
+        self, record: Outgoing, deadline: float, lock: AbstractContextManager[Any], callbacks: Callbacks, muted: bool
     ) -> None:
         self.record, self.deadline, self._producer_lock, self._producer_callbacks = record, deadline, lock, callbacks
-        self._producer_pace = pace
-        self.number = 0  # in the order of `send`, once it is queued
         self.lane: Hashable = None  # in which it is queued
         self.muted = muted  # its error must not be logged, or has been
         self.verdict: Ack | Error | None = None  # set under the producer's lock
@@ -46,15 +37,13 @@ class Outcome(Future[Ack]):
         self.waiter: asyncio.Future[None] | None = None  # of the task that has sent it
 
     def watch(self) -> None:
-        """Sets the Future up. Every way to wait for it begins here, so the record is not held back any longer."""
+        """Sets the Future up."""
         with self._producer_lock:
             if not self.watched:
                 future: Future[Ack] = Future()
                 future.set_running_or_notify_cancel()  # it cannot be cancelled
                 if self.verdict:
                     resolve(future, self.verdict)
-                else:
-                    self._producer_pace.release()
                 vars(self).update(vars(future), watched=True)  # in one step, as other threads do not take the lock
 
     def result(self, timeout: float | None = None) -> Ack:
