@@ -56,7 +56,7 @@ export class ClaimPolicy {
     #pageDurations = [];
     #cachedMeans;
     #writeTimes;
-    #onGateway;
+    #isSerialOnGateway;
     /** When each partition was last claimed, oldest first. */
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
@@ -76,8 +76,8 @@ export class ClaimPolicy {
     #idleAt = Infinity;
     /** How many partitions the worker has claimed since it was last idle. It starts at Infinity, so a new worker is not limited. */
     #claimedSinceIdle = Infinity;
-    constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes, writeTimes = new WriteTimes(), onGateway = false }) {
-        this.#onGateway = onGateway;
+    constructor({ maxKeptByProgram, workers, minClaimBytes = defaultClaimBytes, writeTimes = new WriteTimes(), isSerialOnGateway = false }) {
+        this.#isSerialOnGateway = isSerialOnGateway;
         this.#writeTimes = writeTimes;
         this.#minClaimBytes = minClaimBytes;
         this.#maxKeptByProgram = maxKeptByProgram;
@@ -197,11 +197,12 @@ export class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * A gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that wrote as often as it
-     * does to a local disk would get less done with nearby brokers than with distant ones.
+     * For a serial worker, a gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that
+     * wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
+     * worker counts them as they are, because it would otherwise make wide claims, and take most of a burst from other programs.
      */
     noteWrite(now, ms) {
-        this.#writeTimes.add(now, this.#onGateway ? Math.max(ms, fastWriteMs) : ms);
+        this.#writeTimes.add(now, this.#isSerialOnGateway ? Math.max(ms, fastWriteMs) : ms);
     }
     /**
      * Keeps the first claims after an idle time small. The next records may be long jobs, and one wide claim would take them all

@@ -47,7 +47,7 @@ function apply(policy: ClaimPolicy, now: number, step: Step): unknown {
 
 for (const { name, gateway, steps } of cases) {
   test(name, () => {
-    const policy = new ClaimPolicy({ maxKeptByProgram: 64, workers: 1, minClaimBytes: 500_000, onGateway: gateway });
+    const policy = new ClaimPolicy({ maxKeptByProgram: 64, workers: 1, minClaimBytes: 500_000, isSerialOnGateway: gateway });
     let now = 0;
     for (const [i, step] of steps.entries()) {
       if (step.call === "wait") {

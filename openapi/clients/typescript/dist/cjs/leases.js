@@ -68,7 +68,8 @@ class Leases {
     #closed = new AbortController();
     constructor(of, name) {
         this.#of = of;
-        this.policy = new policy_js_1.ClaimPolicy({ maxKeptByProgram, workers: of.options.workers ?? 1, writeTimes: of.writeTimes, onGateway: of.onGateway });
+        const { workers = 1, concurrency = 1 } = of.options;
+        this.policy = new policy_js_1.ClaimPolicy({ maxKeptByProgram, workers, writeTimes: of.writeTimes, isSerialOnGateway: of.onGateway && concurrency === 1 });
         this.#members = new members_js_1.Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = (0, server_js_1.path)("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;

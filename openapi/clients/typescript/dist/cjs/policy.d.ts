@@ -16,7 +16,7 @@ export interface PolicyParameters {
     /** The usual size limit for the response to a claim. */
     minClaimBytes?: number;
     writeTimes?: WriteTimes;
-    onGateway?: boolean | undefined;
+    isSerialOnGateway?: boolean | undefined;
 }
 /**
  * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
@@ -34,7 +34,7 @@ export declare class ClaimPolicy {
     #private;
     /** How many idle partitions this worker may keep. */
     readonly maxKept: number;
-    constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes, onGateway }: PolicyParameters);
+    constructor({ maxKeptByProgram, workers, minClaimBytes, writeTimes, isSerialOnGateway }: PolicyParameters);
     /**
      * Returns how many partitions the next claim asks for, and how many records in all of them together.
      *
@@ -71,8 +71,9 @@ export declare class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * A gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that wrote as often as it
-     * does to a local disk would get less done with nearby brokers than with distant ones.
+     * For a serial worker, a gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that
+     * wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
+     * worker counts them as they are, because it would otherwise make wide claims, and take most of a burst from other programs.
      */
     noteWrite(now: number, ms: number): void;
 }
