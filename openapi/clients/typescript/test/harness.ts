@@ -1,4 +1,5 @@
 // What the tests of calls and of workers share.
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, type TestContext } from "node:test";
@@ -64,6 +65,15 @@ export const asGateway: typeof fetch = async (to, init) => {
   const response = await fetch(to, init);
   return new Response((await response.text()).replace('"createdAt"', '"other"'), response);
 };
+
+/** Expires the state of all producers in some partitions of a topic. */
+export async function expireProducers(url: string, topic: string, ...partitions: number[]): Promise<void> {
+  for (const partition of partitions) {
+    const producers = `${url}/topics/${topic}/partitions/${partition}/producers`;
+    const { items } = (await (await fetch(producers)).json()) as { items: { pid: number }[] };
+    for (const { pid } of items) assert.equal((await fetch(`${producers}/${pid}`, { method: "DELETE" })).status, 204);
+  }
+}
 
 /** A server for all tests of a file. */
 export function harness(...flags: string[]) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, type StoredRecord, type Transaction } from "oncelog";
-import { gate, harness, quiet, stopClock, stoppable, until, upTo } from "./harness.js";
+import { expireProducers, gate, harness, quiet, stopClock, stoppable, until, upTo } from "./harness.js";
 
 const { server, client, request, values, topic } = harness();
 
@@ -28,7 +28,8 @@ for (const refuser of ["server", "proxy"]) {
       // In the first topic it is a batch with others behind it, and in the second the proxy refuses its neighbours with it.
       for (const maxBatchBytes of refuser === "proxy" ? [100, 100_000] : [100]) {
         const [log, name] = [refusing(), await topic(`send-${refuser}-${afterLoss}-${maxBatchBytes}`, [], { maxBatchBytes })];
-        const sent = [huge, 0, 1, huge, 2, 3, 4, 5, 6];
+        await log.send(name, 0);
+        const sent = [huge, 1, huge, 2, 3, 4, 5, 6];
         const got = await Promise.all(sent.map((value) => log.send(name, value).then(({ offset }) => offset, ({ outcome }) => outcome)));
         assert.deepEqual([got, await values(name)], [sent.map((value) => (value === huge ? "not-applied" : value)), upTo(7)]);
       }
@@ -56,6 +57,42 @@ test("what was stored before a limit was lowered does not count as refused", asy
   await lowering().transform(name, "c", ({ value }, tx) => tx.send(out, value), { ...stoppable(), onLeaseLost: () => {} });
   assert.deepEqual(await values(out), [huge]);
 });
+
+for (const [maxBatchBytes, sent, want] of [
+  [100, [huge, 0, 1], ["unknown", 0, 1]],
+  [100_000, [0, huge, 1], [0, "not-applied", 1]],
+] as const) {
+  test(`a record of a partition's first batches that is too large after a lost request fails alone, as ${want.join()}`, async () => {
+    let attempts = 0;
+    const [log, name] = [through(() => (attempts++ === 0 ? reset() : tooLarge())), await topic(`first-${maxBatchBytes}`, [], { maxBatchBytes })];
+    const got = await Promise.all(sent.map((value) => log.send(name, value).then(({ offset }) => offset, ({ outcome }) => outcome)));
+    assert.deepEqual([got, await values(name)], [want, [0, 1]]);
+  });
+}
+
+for (const [n, { earlier, sent, want }] of [
+  { earlier: [], sent: [huge], want: ["unknown"] },
+  { earlier: [0], sent: [huge], want: ["unknown"] },
+  { earlier: [], sent: [huge, 1, 2], want: ["unknown", "unknown", "unknown"] },
+  { earlier: [0], sent: [1, huge, 2], want: ["duplicate", "unknown", "unknown"] },
+].entries()) {
+  test(`what was stored before a limit was lowered and the producer expired is neither refused nor repeated, case ${n + 1}`, async () => {
+    const name = await topic(`lowered-and-expired-${n}`);
+    let attempts = 0;
+    const log = through(async (pass) => {
+      if (attempts++ > 0) return tooLarge();
+      await pass();
+      await expireProducers(server.url, name, 0);
+      return reset();
+    });
+    for (const value of earlier) await log.send(name, value);
+
+    const got = await Promise.all(sent.map((value) => log.send(name, value).then(({ duplicate }) => duplicate && "duplicate", ({ outcome }) => outcome)));
+    await log.send(name, "later");
+
+    assert.deepEqual([got, await values(name)], [want, [...earlier, ...sent, "later"]]);
+  });
+}
 
 test("uploads share a thin line without timing each other out, and fill a wide one", async (t) => {
   const clock = stopClock(t);

@@ -30,8 +30,8 @@ class Lane {
     #identity;
     /** A request for an id has failed since the last batch was stored. */
     #idRequestFailed = false;
-    /** The oldest batch has been given a new id once already. */
-    #renumbered = false;
+    /** How often the oldest batch has been given a new id. */
+    #renumberings = 0;
     /** The error after which a named producer stores nothing more here. */
     #failure;
     /** The topic has refused the last batch for that reason. */
@@ -174,7 +174,8 @@ class Lane {
     }
     #resolve(oldest, stored) {
         this.#flight.shift();
-        this.#closed = this.#renumbered = this.#idRequestFailed = false;
+        this.#closed = this.#idRequestFailed = false;
+        this.#renumberings = 0;
         this.#expectsSuccess = true;
         this.place = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: stored.lastOffset };
         this.#acknowledge(oldest, stored);
@@ -197,9 +198,12 @@ class Lane {
     /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {
         const { records } = oldest;
+        let lookup;
         this.#expectsSuccess = false;
         if (error instanceof errors_js_1.OncelogError) {
             this.#warnOfLoss(error);
+            if (oldest.mayBeStored)
+                error.outcome = "unknown";
             const { code, problem } = error;
             if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
                 // The server has said how far the producer had come, and takes no more from it.
@@ -210,14 +214,18 @@ class Lane {
             // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
             if (oldest.first?.early && error.retryable && !identities_js_1.needsNewId.includes(code))
                 error.outcome = "unknown";
-            if ((0, errors_js_1.isTooLargeAfterLoss)(error) && (await this.#isOldestMissing()))
+            if ((0, errors_js_1.isTooLargeAfterLoss)(error))
+                lookup = await this.#lookUpOldest();
+            if (lookup === "missing")
                 error.outcome = "not-applied";
         }
-        if (!isBadContent(error) || records.length === 1)
-            return this.#abandon(oldest, error);
-        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
+        const mayBeStored = lookup === "no state";
+        if (records.length === 1 || !(isBadContent(error) || mayBeStored))
+            return this.#abandon(oldest, error, lookup);
+        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them. If the
+        // producer has expired, the refusal of a half that is small enough says whether it is stored.
         const half = records.length >> 1;
-        this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+        this.#flight.splice(0, 1, { records: records.slice(0, half), mayBeStored }, { records: records.slice(half), mayBeStored });
     }
     /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
     #warnOfLoss(refusal) {
@@ -227,30 +235,31 @@ class Lane {
         if (kept !== undefined && kept < this.#nextSeq)
             (0, losses_js_1.reportLoss)(this.#identity, this.topic, this.partition, this.#nextSeq - kept);
     }
-    /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
-    async #isOldestMissing() {
+    /** Asks the server whether the lane's sequence still ends before the oldest batch. */
+    async #lookUpOldest() {
         if (!this.#identity)
-            return false;
+            return "may be stored";
         const { server } = this.#shared;
         const { pid, epoch } = this.#identity;
         const url = (0, server_js_1.path)("topics", this.topic, "partitions", this.partition, "producers", pid);
         try {
             const stored = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
-            return stored.epoch < epoch || (stored.epoch === epoch && stored.lastSeq < this.#nextSeq);
+            const isMissing = stored.epoch < epoch || (stored.epoch === epoch && stored.lastSeq < this.#nextSeq);
+            return isMissing ? "missing" : "may be stored";
         }
         catch (error) {
-            return (0, errors_js_1.hasAnyCode)(error, ["unknown-producer-id", "unknown-topic"]); // it would have been the first batch
+            return (0, errors_js_1.hasAnyCode)(error, ["unknown-producer-id", "unknown-topic"]) ? "no state" : "may be stored";
         }
     }
     /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
-    async #abandon(oldest, error) {
-        const ended = await this.#endStranded(error);
+    async #abandon(oldest, error, lookup) {
+        const ended = await this.#endStranded(error, lookup);
         this.#closed = (0, errors_js_1.hasCode)(error, "topic-closed");
         this.#endSequence(error);
-        const mayRenumber = !this.#failure && !this.#renumbered && ended.length === 0;
-        this.#renumbered = mayRenumber && blamesNumbers(error);
-        if (this.#renumbered)
+        const mayRenumber = !this.#failure && ended.length === 0 && blamesNumbers(error);
+        if (mayRenumber && (await this.#waitToRenumber()))
             return;
+        this.#renumberings = 0;
         this.#flight.shift();
         this.#reject(oldest, error);
         for (const { batch, attempt } of ended) {
@@ -260,11 +269,27 @@ class Lane {
                 this.#reject(batch, undecided(error));
         }
     }
+    /**
+     * Returns false if the oldest batch has no time left for another id. One may not be enough: the lane gets the id that
+     * another lane has asked for, and a rollback may have lost that one too.
+     */
+    async #waitToRenumber() {
+        const earlier = this.#renumberings++;
+        if (earlier === 0)
+            return true;
+        const delayMs = (0, server_js_1.retryDelayMs)(earlier - 1);
+        if (performance.now() + delayMs > this.#deadline)
+            return false;
+        await (0, server_js_1.pause)(delayMs);
+        return true;
+    }
     /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
     #endSequence(error) {
         const { ids } = this.#shared;
-        for (const batch of this.#flight)
+        for (const batch of this.#flight) {
             batch.first = undefined;
+            batch.mayBeStored = false;
+        }
         if (ids.name !== undefined)
             this.#failure ??= error; // a name has only one sequence
         else if ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions))
@@ -278,10 +303,14 @@ class Lane {
      * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
      * new numbers could store it twice, so it removes them from the flight and returns them.
      */
-    async #endStranded(error) {
+    async #endStranded(error, lookup) {
         const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
-        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
-        if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
+        // The server stores nothing after a gap, which is at the oldest batch or, if that is in doubt, at a refused one behind it.
+        const [next] = behind;
+        const isNextRefused = next?.attempt && "error" in next.attempt && (0, errors_js_1.isRefusal)(next.attempt.error);
+        const hasGap = (0, errors_js_1.isRefusal)(error) || (lookup === "no state" && isNextRefused);
+        const mayBeStored = (attempt) => "answer" in attempt || !hasGap || ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
+        if (!behind.some(({ batch, attempt }) => (attempt ? mayBeStored(attempt) : batch.mayBeStored && !hasGap)))
             return [];
         this.#flight.length = 1;
         return behind;

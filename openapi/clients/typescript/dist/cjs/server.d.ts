@@ -20,6 +20,8 @@ export interface ServerOptions {
 export declare function path(...parts: (string | number)[]): string;
 /** Waits, but only until the signal is aborted. */
 export declare function pause(ms: number, signal?: AbortSignal): Promise<void>;
+/** Returns the pause before the next attempt, after so many retries. */
+export declare const retryDelayMs: (retries: number) => number;
 /** The server refuses such a body every time, so no earlier attempt can have been stored either. */
 export declare const blamesARecord: ({ problem }: OncelogError) => boolean | undefined;
 /** The header Producer-Fence, with which the server refuses the write of a named client that has been replaced. */

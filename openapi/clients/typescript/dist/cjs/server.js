@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Server = exports.blamesARecord = void 0;
+exports.Server = exports.blamesARecord = exports.retryDelayMs = void 0;
 exports.path = path;
 exports.pause = pause;
 // Requests to the server, with retries.
@@ -35,6 +35,9 @@ function pause(ms, signal) {
         });
     });
 }
+/** Returns the pause before the next attempt, after so many retries. */
+const retryDelayMs = (retries) => Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random());
+exports.retryDelayMs = retryDelayMs;
 /** The server refuses such a body every time, so no earlier attempt can have been stored either. */
 const blamesARecord = ({ problem }) => problem?.errors?.some(({ pointer }) => pointer.includes("/records/"));
 exports.blamesARecord = blamesARecord;
@@ -132,7 +135,7 @@ class Server {
                 maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !(0, exports.blamesARecord)(error);
                 if (request.upload && error.retryable && error.status !== 0)
                     copyMayLand = true;
-                const delay = Math.max(Math.min(100 * 2 ** retries, 2000) * (0.8 + 0.4 * Math.random()), retryAfterMs);
+                const delay = Math.max((0, exports.retryDelayMs)(retries), retryAfterMs);
                 const isBeyondQuota = request.optional && error.code === "rate-limited";
                 if (!error.retryable || error.code === gap || isBeyondQuota || (0, deadline_js_1.givesUp)(request.deadline, performance.now() + delay, error)) {
                     if (maybeApplied || (copyMayLand && !rulesOutCopies(error)))
