@@ -1,57 +1,77 @@
 package docs_test
 
 import (
-	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-// advisoryCauses has, for each part of advisories.md, the label of its entries in the list by release.
-var advisoryCauses = map[string]string{
-	"Faults that lost, repeated or exposed data": "Fault",
-	"Other faults":           "Other fault",
-	"Mistakes in the manual": "Manual",
-	"Mistakes in usage":      "Usage",
-}
-
-// advisoryFields matches the start of an entry. Its group is the text that names the releases with the fix or warning.
-var advisoryFields = regexp.MustCompile(`(?s)^- \*\*Releases:\*\* [^\n]+ ` +
-	`\*\*(?:Fixed in|Warning since):\*\* (\d+\.\d+[^\n]*)\n` +
+// advisoryFields matches the start of an entry. Its group is the text that names the affected releases.
+var advisoryFields = regexp.MustCompile(`(?s)^- \*\*Releases:\*\* ([^\n]+)\n` +
 	`- \*\*You are affected if\*\* .+\n` +
 	`- \*\*Check and repair:\*\* `)
 
-// Somebody who upgrades reads only the list by release, and would miss an entry that it lacks.
-func TestAdvisoriesAreListedByRelease(t *testing.T) {
-	want := advisoriesByRelease(t)
-	listed := sectionsOf(sectionsOf(read(t, "advisories.md"), "##")["By release"], "###")
+// advisoryTables has the start of each table of advisories, by its heading.
+var advisoryTables = map[string]string{
+	"Other faults": "If one of these affected you, compare the records with their source, " +
+		"and resend any that are missing.\n\n" +
+		"| Fault | Releases | You are affected if |\n|---|---|---|\n",
+	"Mistakes in the manual": "| Mistake | Releases | What to do |\n|---|---|---|\n",
+}
 
-	for release, lines := range want {
-		for _, line := range lines {
-			if !strings.Contains(listed[release], line) {
-				t.Errorf("advisories.md: the list for %s lacks the line\n%s", release, line)
-			}
-		}
+// Somebody who upgrades reads from the top down to their own release, and would miss a section that is out of order.
+func TestReleaseNotesCoverEveryReleaseNewestFirst(t *testing.T) {
+	const firstWithNotes = 2 // nobody upgrades to 0.1
+	older := releasesOf(t, "older-releases.md")
+	got := append(releasesOf(t, "CHANGELOG.md"), older...)
+
+	var want []int
+	for minor := got[0]; minor >= firstWithNotes; minor-- {
+		want = append(want, minor)
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("CHANGELOG.md and older-releases.md have the minor versions %v, want %v", got, want)
 	}
 
-	for release, list := range listed {
-		for line := range strings.SplitSeq(list, "\n") {
-			if !slices.Contains(want[release], line) {
-				t.Errorf("advisories.md: the list for %s has %q, but no such entry names that release", release, line)
+	advised := append(releasesOf(t, "advisories.md"), older...)
+	if !slices.IsSortedFunc(advised, func(a, b int) int { return b - a }) {
+		t.Errorf("advisories.md and older-releases.md have the minor versions %v, want the newest first", advised)
+	}
+}
+
+// Readers skip the sections of their oldest release and before, so they would miss a fault that is listed too early.
+func TestAdvisoriesAreUnderTheReleaseThatFixedThem(t *testing.T) {
+	affectedRange := regexp.MustCompile(`^(?:0\.\d+ to )?0\.(\d+)`)
+
+	for _, page := range []string{"advisories.md", "older-releases.md"} {
+		for release, text := range sectionsOf(read(t, page), "##") {
+			fixed, isRelease := minorVersionOf(release)
+			if !isRelease {
+				continue
+			}
+
+			for title, advisory := range sectionsOf(text, "###") {
+				for _, affected := range affectedReleasesOf(t, title, advisory) {
+					m := affectedRange.FindStringSubmatch(affected)
+					if m == nil || m[1] != strconv.Itoa(fixed-1) {
+						t.Errorf("%s: %s: %q affects %q, want releases up to 0.%d", page, release, title, affected, fixed-1)
+					}
+				}
 			}
 		}
 	}
 }
 
 func TestChangelogLinksEachReleaseToItsAdvisories(t *testing.T) {
-	advisories := advisoriesByRelease(t)
+	advisories := sectionsOf(read(t, "advisories.md"), "##")
 	link := regexp.MustCompile(`advisories\.md[^)]*`)
 
 	for release, text := range sectionsOf(read(t, "CHANGELOG.md"), "##") {
 		var want []string
-		if len(advisories[release]) > 0 {
-			want = []string{"advisories.md#" + anchorOf(release)}
+		if heading := "Fixed in " + release; advisories[heading] != "" {
+			want = []string{"advisories.md#" + anchorOf(heading)}
 		}
 		if got := link.FindAllString(text, -1); !slices.Equal(got, want) {
 			t.Errorf("CHANGELOG.md: %s links to %q, want %q", release, got, want)
@@ -70,32 +90,63 @@ func TestChangelogHasOnlyItsThreeHeadings(t *testing.T) {
 	}
 }
 
-// advisoriesByRelease returns the lines that the list by release needs for the entries of advisories.md. It fails the
-// test if an entry lacks a field.
-func advisoriesByRelease(t *testing.T) map[string][]string {
+// affectedReleasesOf returns the affected releases of an entry, or those of each row of a table. It fails the test if
+// the text has neither form.
+func affectedReleasesOf(t *testing.T, title, text string) []string {
 	t.Helper()
-	releaseNumber := regexp.MustCompile(`\d+\.\d+`)
-	lines := map[string][]string{}
+	if title == "When you upgrade" {
+		return nil
+	}
 
-	for part, text := range sectionsOf(read(t, "advisories.md"), "##") {
-		for title, entry := range sectionsOf(text, "####") {
-			fields := advisoryFields.FindStringSubmatch(entry)
-			if fields == nil {
-				t.Errorf("advisories.md: the entry %q lacks a field, want it to match %s", title, advisoryFields)
-				continue
-			}
+	start, isTable := advisoryTables[title]
+	if !isTable {
+		fields := advisoryFields.FindStringSubmatch(text)
+		if fields == nil {
+			t.Errorf("the entry %q lacks a field, want it to match %s", title, advisoryFields)
+			return nil
+		}
+		return []string{fields[1]}
+	}
 
-			line := fmt.Sprintf("- %s: [%s](#%s)", advisoryCauses[part], title, anchorOf(title))
-			for _, release := range releaseNumber.FindAllString(fields[1], -1) {
-				lines[release] = append(lines[release], line)
-			}
+	rows, hasStart := strings.CutPrefix(text, start)
+	if !hasStart {
+		t.Errorf("%q has the text\n%s\nwant it to begin with\n%s", title, text, start)
+		return nil
+	}
+
+	var releases []string
+	for row := range strings.SplitSeq(rows, "\n") {
+		cells := strings.Split(row, " | ")
+		if len(cells) != 3 {
+			t.Errorf("the row %q has %d cells, want 3", row, len(cells))
+			continue
+		}
+		releases = append(releases, cells[1])
+	}
+	return releases
+}
+
+// releasesOf returns the minor versions of the releases that have a section in a page, in the page's order.
+func releasesOf(t *testing.T, page string) []int {
+	t.Helper()
+	var minors []int
+	for _, m := range regexp.MustCompile(`(?m)^## (.*)`).FindAllStringSubmatch(read(t, page), -1) {
+		if minor, isRelease := minorVersionOf(m[1]); isRelease {
+			minors = append(minors, minor)
 		}
 	}
 
-	if len(lines) == 0 {
-		t.Fatal("advisories.md has no entries, want at least one")
+	if len(minors) == 0 {
+		t.Fatalf("%s has no section for a release, want at least one", page)
 	}
-	return lines
+	return minors
+}
+
+// minorVersionOf returns 23 for the headings "0.23" and "Fixed in 0.23".
+func minorVersionOf(heading string) (minor int, isRelease bool) {
+	digits, hasMajor := strings.CutPrefix(strings.TrimPrefix(heading, "Fixed in "), "0.")
+	minor, err := strconv.Atoi(digits)
+	return minor, hasMajor && err == nil
 }
 
 // sectionsOf splits Markdown at the headings of one level, such as "##", and returns the text under each heading.

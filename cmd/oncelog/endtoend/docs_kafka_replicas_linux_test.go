@@ -39,7 +39,7 @@ func TestKafkaRecipeRepairsATopicWithTwoReplicas(t *testing.T) {
 	k.createTopics(g, 1, healthy)
 	g.appendTexts(affected, "a", "b")
 
-	_, section, _ := strings.Cut(testkit.Pages(t)["advisories"], "# A gateway created topics with too few replicas")
+	_, section, _ := strings.Cut(testkit.Pages(t)["older-releases"], "# A gateway created topics with too few replicas")
 	blocks := shellBlock.FindAllStringSubmatch(section, 4)
 	find, reassign, verify, configure := blocks[0][1], blocks[1][1], blocks[2][1], blocks[3][1]
 

@@ -187,7 +187,7 @@ func (k *cluster) throttleGateways(bytesPerSecond float64) {
 	k.t.Cleanup(func() { apply(true) })
 }
 
-// The changelog tells the operator of a proxy with rules for each topic's path to refuse the route.
+// docs/older-releases.md tells the operator of a proxy with rules for each topic's path to refuse the route.
 func TestKafkaBehindAProxyThatRefusesAppends(t *testing.T) {
 	k := testCluster(t)
 	g := k.startGateway()
