@@ -11,6 +11,8 @@ import httpx
 import test_worker
 
 from oncelog import AsyncClient
+from oncelog._claim_policy import ClaimPolicy
+from oncelog._limits import Limits
 from oncelog._serial import Serial
 
 
@@ -295,3 +297,17 @@ class AsyncTest(Case):
 
         asyncio.run(main())
         self.assertEqual((self.values(dead), self.positions(topic)), ([], [(1, None)]))
+
+
+class GatewayTest(Case):
+    def test_commits_count_as_slow_only_for_serial_workers(self):
+        topic = self.topic(values=[0])
+        self.log.close_topic(topic)
+        for n, (options, is_slow) in enumerate([({}, True), ({"workers": 2}, True), ({"concurrency": 4}, False)]):
+            with (
+                self.subTest(options),
+                mock.patch.object(Limits, "is_gateway", True),
+                mock.patch("oncelog._claims.ClaimPolicy", wraps=ClaimPolicy) as policy,
+            ):
+                self.log.work(topic, f"c{n}", lambda _: None, stop=self.stop, **options)
+                self.assertEqual(policy.call_args.kwargs["on_gateway"], is_slow)
