@@ -226,6 +226,42 @@ class LogHandlerTest(Program):
         self.run_program(topic := self.topic(), HEAD, self.HANDLER, code)
         self.assertEqual(self.values(topic)[0], "hello")
 
+    def test_handler_may_wait_while_place_claims_the_name(self):
+        code = """
+            import httpx
+            faults = [httpx.ConnectError("refused")]
+            def fail_once(request):
+                if faults and request.method == "PUT":
+                    raise faults.pop()
+            log = Client(url, producer=topic, event_hooks={"request": [fail_once]})
+            store = lambda text: log.send(topic, text).result(30)
+            log.place(topic)
+        """
+        self.run_program(topic := self.topic(), HEAD, self.HANDLER, code)
+        self.assertRegex("".join(self.values(topic)), "refused .*; trying again$")
+
+    def test_handler_may_wait_while_the_token_is_suspect(self):
+        code = """
+            log = Client(url, token=lambda: f"#{time.monotonic()}")
+            store = lambda text: log.send(topic, text).exception(30)
+            logging.info("hello")
+        """
+        said = self.run_program(self.topic(), HEAD, self.HANDLER, code)
+        self.assertIn("the token begins with", said)
+
+    def test_warning_of_a_proxy_does_not_loop_after_a_fork(self):
+        code = """
+            store = lambda text: log.flush()
+            os.environ.update(ALL_PROXY="ftp://127.0.0.1", HTTP_PROXY="", http_proxy="", NO_PROXY="", no_proxy="")
+            os.environ.pop("all_proxy", None)
+            log = Client("http://oncelog.test")  # it makes no request
+            if not os.fork():
+                log.flush(), os._exit(0)
+            sys.exit(os.wait()[1])
+        """
+        said = self.run_program(self.topic(), HEAD, self.HANDLER, code)
+        self.assertEqual(said.count("without a proxy"), 2)
+
 
 def await_sleep(program):
     """Returns when all threads of a program are blocked, or at once where there is no /proc to tell.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import Literal
 
@@ -40,16 +40,24 @@ def reporting(manner: Manner) -> Iterator[None]:
         _manner.reset(before)
 
 
+def deferring_reports() -> AbstractContextManager[None]:
+    """Logs "later" within a block that holds something which a handler's own record may need, such as a lock."""
+    return reporting("never" if is_echo() else "later")
+
+
 def is_echo() -> bool:
     """Tells whether a handler is busy with a line of `report`. If its record fails, that must not be the next line."""
     return _manner.get() == "never"
 
 
 def report(level: int, message: str, *args: object) -> None:
-    """Logs that a request or a record has failed."""
-    if _manner.get() == "later":
+    """Logs a line, unless a handler has caused it by sending an earlier one."""
+    if is_echo():
+        return
+
+    if _manner.get() == "later" or requesting.get():  # a handler's record may need this request's place in the uplink
         _later.run(partial(_log, level, message, *args))
-    elif _manner.get() == "now":
+    else:
         _log(level, message, *args)
 
 

@@ -6,6 +6,7 @@ that other programs take, such as a range of IPv6 addresses in NO_PROXY.
 
 from __future__ import annotations
 
+import logging
 import re
 from contextlib import suppress
 from importlib.util import find_spec
@@ -14,7 +15,7 @@ from urllib.request import getproxies
 
 import httpx
 
-from ._logs import logger
+from ._logs import report
 
 
 def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
@@ -35,7 +36,7 @@ def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
     if name != "all":
         raise ValueError(f"{name.upper()}_PROXY {fault}; to do without a proxy, add {server.host} to NO_PROXY")
     # It is often meant for other programs, and the oncelog command ignores it too.
-    logger.warning("ALL_PROXY %s; connecting to %s without a proxy", fault, server.host)
+    report(logging.WARNING, "ALL_PROXY %s; connecting to %s without a proxy", fault, server.host)
     return None
 
 

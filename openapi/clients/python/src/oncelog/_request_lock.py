@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from ._logs import deferring_reports
 from ._server import Error
 
 _T = TypeVar("_T")
@@ -34,7 +35,8 @@ class RequestLock:
 
         try:
             self._raise_if_overdue(deadline, earlier)
-            return call()
+            with deferring_reports():
+                return call()
         finally:
             self._lock.release()
 

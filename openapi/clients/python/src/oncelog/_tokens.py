@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import codecs
+import logging
 import os
 import re
 from collections.abc import Callable
 from inspect import iscoroutine, iscoroutinefunction
 from pathlib import Path
 
-from ._logs import logger
+from ._logs import report
 from ._server import Error, invalid
 from ._transport_errors import is_from_signal_handler
 
@@ -110,7 +111,8 @@ def read_token(token: Token | None) -> str:
         advice = "if you pass a .env file, the file must set only one token"
         raise ValueError(f"the token contains a space, a line break or a character that is not ASCII; {advice}")
     if _LOOKS_COPIED.match(text):  # a proxy's token may really look like that
-        logger.warning("the token begins with a quote, # or NAME=; these characters are sent as part of the token")
+        message = "the token begins with a quote, # or NAME=; these characters are sent as part of the token"
+        report(logging.WARNING, message)
     return text
 
 
