@@ -207,6 +207,12 @@ class LogHandlerTest(Program):
         self.run_program(topic := self.topic(), HEAD, self.HANDLER, code)
         self.assertEqual(self.values(topic), ["hello", "of another client"])
 
+    @unittest.skipIf(sys.version_info < (3, 11), "httpx2 needs Python 3.11")
+    def test_requests_with_httpx2_are_not_logged(self):
+        code = "store = lambda text: log.send(topic, text); logging.info('hello'); log.flush(); os._exit(0)"
+        said = self.run_program(topic := self.topic(), "import httpx2; httpx2.alias_httpx()", HEAD, self.HANDLER, code)
+        self.assertEqual((said, self.values(topic)), ("hello\n", ["hello"]))
+
     def test_failure_of_a_failure_is_not_logged(self):
         code = "store = lambda text: log.send(topic, text * 10); logging.info('refused')"
         said = self.run_program(self.topic(max_batch_bytes=20), HEAD, self.HANDLER, code)

@@ -6,6 +6,7 @@ import logging
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
+from itertools import product
 from typing import Literal
 
 from ._thread_vars import ThreadVar
@@ -22,7 +23,10 @@ Manner = Literal["now", "later", "never"]
 _manner: ThreadVar[Manner] = ThreadVar("oncelog_manner", default="now")
 _later = Pool("oncelog-log", 1)
 
-for _name in ("httpx", *(f"httpcore.{part}" for part in ("connection", "http11", "http2", "proxy", "socks"))):
+# A logger's filter does not apply to its children, so each is listed. After `httpx2.alias_httpx()`, importing httpx
+# gives httpx2, which logs under its own names. hpack encodes the headers of HTTP/2.
+_CORE_LOGGERS = product(("httpcore", "httpcore2"), ("connection", "http11", "http2", "proxy", "socks"))
+for _name in ("httpx", "httpx2", "hpack.hpack", "hpack.table", *map(".".join, _CORE_LOGGERS)):
     logging.getLogger(_name).addFilter(lambda _: not requesting.get())
 
 
