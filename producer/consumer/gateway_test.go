@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -199,4 +200,42 @@ func TestLargeResultsOnAGateway(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A worker that took the gateway's commits for slow would claim much of the burst, and leave the others idle.
+func TestConcurrentWorkersShareABurstOnAGateway(t *testing.T) {
+	const workers, concurrency, jobsPerPartition, jobTakes = 4, 8, 64, 300 * time.Millisecond
+	withVirtual(t, workers, func(t *testing.T, v *virtualServer) {
+		v.imitateGateway(2 * time.Millisecond)
+		var isBurst atomic.Bool
+		var finished atomic.Int64
+		for range workers {
+			w := v.start(consumer.Consumer{Concurrency: concurrency}, func(context.Context, producer.Stored) error {
+				if isBurst.Load() {
+					time.Sleep(jobTakes)
+					finished.Add(1)
+				}
+				return nil
+			})
+			defer func() { _ = w.stop() }()
+		}
+
+		// The workers learn that their handler is quick, and then become idle.
+		for n := range 400 {
+			v.send(n%workers, strconv.Itoa(n))
+			time.Sleep(5 * time.Millisecond)
+		}
+		time.Sleep(7 * time.Second)
+
+		isBurst.Store(true)
+		for partition := range workers {
+			v.send(partition, keys(jobsPerPartition, jobsPerPartition)...)
+		}
+
+		const shortestTime = jobsPerPartition / concurrency * jobTakes
+		time.Sleep(shortestTime + jobTakes)
+		if got, want := finished.Load(), int64(workers*jobsPerPartition); got != want {
+			t.Errorf("after %v, %d jobs are finished, want all %d", shortestTime+jobTakes, got, want)
+		}
+	})
 }
