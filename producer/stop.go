@@ -9,11 +9,9 @@ import (
 
 // This file stops a producer permanently after a failure, and reports that to its callers and in the log.
 
-// stop fails all buffered records and all later writes. cause must be an *Error. The caller must hold no lock.
-func (p *Producer) stop(cause error) {
-	p.cancel(cause)
-	p.warnOnceIfStopped()
-}
+// stop fails all buffered records and all later writes. cause must be an *Error. The stop is logged by the first sender
+// that has completed its futures, because the log may be waiting for one of them.
+func (p *Producer) stop(cause error) { p.cancel(cause) }
 
 // warnOnceIfStopped logs that a failure has stopped the producer. Otherwise a service that ignores the results of Send
 // would run on and store nothing, without a word in its log.

@@ -1,0 +1,46 @@
+package boundedlog_test
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/oncelog/oncelog/producer/internal/boundedlog"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
+)
+
+// A slowLog takes some time for each line.
+type slowLog struct {
+	logtest.Log
+	delay time.Duration
+}
+
+func (l *slowLog) Write(line []byte) (int, error) {
+	time.Sleep(l.delay)
+	return l.Log.Write(line)
+}
+
+func TestCallerWaitsOnlyBrieflyForItsLine(t *testing.T) {
+	t.Parallel()
+	for delay, wantWait := range map[time.Duration]time.Duration{
+		10 * time.Millisecond: 10 * time.Millisecond,
+		time.Minute:           250 * time.Millisecond,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			output := &slowLog{delay: delay}
+			log := boundedlog.New(slog.New(slog.NewTextHandler(output, nil)))
+
+			began := time.Now()
+			log.With("name", "till").WithGroup("batch").Warn("late", "records", 3)
+			if waited := time.Since(began); waited != wantWait {
+				t.Errorf("with a log that takes %v, the caller waited %v, want %v", delay, waited, wantWait)
+			}
+
+			time.Sleep(delay)
+			if want := "msg=late name=till batch.records=3"; !output.Contains(want) {
+				t.Errorf("a log that takes %v lacks the line %q", delay, want)
+			}
+		})
+	}
+}

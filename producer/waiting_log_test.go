@@ -1,0 +1,87 @@
+package producer_test
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
+)
+
+// A waitingLog stores each line with a producer, and waits for the result while it holds its lock, as the output of
+// package log does. The lock is a channel, so that virtual time goes on while a goroutine waits for it.
+type waitingLog struct {
+	slog.Handler
+	producer *producer.Producer
+	lock     chan struct{}
+	lines    []string
+}
+
+func (l *waitingLog) Enabled(context.Context, slog.Level) bool { return true }
+func (l *waitingLog) WithAttrs([]slog.Attr) slog.Handler       { return l }
+
+func (l *waitingLog) Handle(_ context.Context, line slog.Record) error {
+	if strings.HasPrefix(line.Message, "oncelog:") {
+		l.print(rec(line.Message))
+	}
+	return nil
+}
+
+func (l *waitingLog) print(line producer.Record) {
+	l.lock <- struct{}{}
+	defer func() { <-l.lock }()
+
+	l.lines = append(l.lines, string(line.Value))
+	_, _ = l.producer.Send(context.Background(), line).Wait(context.Background())
+}
+
+func TestWarningsDoNotDeadlockALogThatWaitsForTheProducer(t *testing.T) {
+	t.Parallel()
+	named := []producer.Option{producer.WithName("audit")}
+	for name, c := range map[string]struct {
+		options []producer.Option
+		prepare func(w *world)
+		line    producer.Record
+		want    string
+	}{
+		"fenced": {
+			named, func(w *world) { closeProducer(w.t, w.producer(named...)) }, rec("last"), "has stopped",
+		},
+		"refused batch": {
+			named,
+			func(w *world) { w.setFaultsByOp(map[string]fault{"append": {code: producer.CodeForbidden}}) },
+			rec("last"), "has stopped",
+		},
+		"invalid record of a resumed input": {
+			append(named, producer.WithResume()), func(*world) {}, recTo(-1, "last"), "has stopped",
+		},
+		"outage": {
+			nil, func(w *world) { w.loseRequestsFor("append", 10*time.Second) }, rec("last"), "succeed again",
+		},
+		"lost records": {
+			nil, func(w *world) { w.replaceStore() }, rec("last"), "has lost acknowledged records",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				log := &waitingLog{Handler: slog.DiscardHandler, lock: make(chan struct{}, 1)}
+				log.producer = w.producer(append(c.options, producer.WithLogger(slog.New(log)))...)
+				defer func() { _ = log.producer.Close(t.Context()) }()
+				log.print(rec("first"))
+
+				c.prepare(w)
+				log.print(c.line)
+
+				time.Sleep(time.Minute)
+				log.lock <- struct{}{}
+				defer func() { <-log.lock }()
+				if !slices.ContainsFunc(log.lines, func(line string) bool { return strings.Contains(line, c.want) }) {
+					t.Errorf("got the lines %q, want one with %q", log.lines, c.want)
+				}
+			})
+		})
+	}
+}
