@@ -101,13 +101,52 @@ func TestConsumeFromACursorThroughAProxyThatPassesOnlyReads(t *testing.T) {
 	_, cursor := g.download("/topics/t/export.csv")
 	g.appendRecords("t", 0, textRecord("a"))
 
-	proxy := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
-		if r.URL.Path != "/topics/t/records" {
-			w.WriteHeader(http.StatusForbidden)
+	for name, answerOtherPath := range map[string]func(http.ResponseWriter){
+		"refuses":     func(w http.ResponseWriter) { w.WriteHeader(http.StatusForbidden) },
+		"bad gateway": func(w http.ResponseWriter) { w.WriteHeader(http.StatusBadGateway) },
+		"drops":       func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
+		"web page":    func(w http.ResponseWriter) { _, _ = w.Write([]byte("<p>Shop</p>")) },
+	} {
+		proxy := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
+			if r.URL.Path == "/topics/t/records" {
+				return false
+			}
+			answerOtherPath(w)
+			return true
+		})
+
+		var printed, said strings.Builder
+		code := runCommand(t.Context(), []string{"consume", "t", "--cursor", cursor, "--url", proxy}, nil, &printed, &said)
+		if code != exitOK || printed.String() != "a\n" || !strings.Contains(said.String(), unknownEndWarning) {
+			t.Errorf("%s: got exit code %d, %q and the messages %q; want 0, the record and a warning", name, code, &printed, &said)
 		}
-		return r.URL.Path != "/topics/t/records"
+	}
+}
+
+const unknownEndWarning = "warning: the topic's end cannot be looked up"
+
+func TestConsumeFromACursorLearnsTheEndAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	_, cursor := g.download("/topics/t/export.csv")
+	g.appendRecords("t", 0, textRecord("a"))
+
+	var requests atomic.Int64
+	proxy := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
+		if requests.Add(1) <= 4 {
+			w.WriteHeader(http.StatusBadGateway)
+			return true
+		}
+		if r.URL.Path == "/topics/t/records" {
+			g.appendRecords("t", 0, textRecord("late"))
+		}
+		return false
 	})
-	if printed := g.oncelog("consume", "t", "--cursor", cursor, "--url", proxy); printed != "a\n" {
-		t.Errorf("got %q, want the record", printed)
+
+	var printed, said strings.Builder
+	code := runCommand(t.Context(), []string{"consume", "t", "--cursor", cursor, "--url", proxy}, nil, &printed, &said)
+	if code != exitOK || printed.String() != "a\n" || strings.Contains(said.String(), unknownEndWarning) {
+		t.Errorf("got exit code %d, %q and the messages %q; want 0, only the first record and no warning", code, &printed, &said)
 	}
 }
