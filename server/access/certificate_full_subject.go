@@ -38,16 +38,14 @@ func isShortenedByPkix(subject *pkix.Name) bool {
 	return commonNames > 1 || serialNumbers > 1
 }
 
-// hasGrantForShortenedSubject reports whether a certificate is named by its full subject, while the grants file has the
-// shorter name that package pkix prints for it.
-func hasGrantForShortenedSubject(callers *callerTable, cert *x509.Certificate) bool {
+// shortenedSubjectNames returns the shorter names that package pkix prints for a certificate that is named by its full
+// subject. It returns nil for any other certificate.
+func shortenedSubjectNames(cert *x509.Certificate) []string {
 	isNamedBySubject := len(cert.URIs)+len(cert.DNSNames)+len(cert.EmailAddresses) == 0
 	if !isNamedBySubject || !isShortenedByPkix(&cert.Subject) {
-		return false
+		return nil
 	}
-
-	caller := callers.findByCertificate(pkixSubjectNames(&cert.Subject))
-	return caller != nil && caller.Grant != ""
+	return pkixSubjectNames(&cert.Subject)
 }
 
 // A rawAttribute is an attribute of a subject, with its value as the certificate encodes it.

@@ -143,8 +143,14 @@ func TestDefaultScopesDoNotReplaceAGrantForTheShortenedName(t *testing.T) {
 	// A caller with the default scopes is no grant.
 	s.wantCallerName(requestFrom("/CN=Users"), "cert:CN=Users")
 	s.wantCallerName(requestFrom("/CN=ben/CN=Users"), "cert:CN=Users,CN=ben")
+	s.reload()
+	admitted := s.authenticate(requestFrom("/CN=ben/CN=Users"))
 
 	s.allow("CN=Users")
+	if admitted.Ended() == nil {
+		t.Error("the requests in flight of an admitted certificate go on, want them to end")
+	}
+	s.wantRefused(requestFrom("/CN=ben/CN=Users"), access.CodeForbidden)
 	s.wantRefused(requestFrom("/CN=anna/CN=Users"), access.CodeForbidden)
 	s.wantCallerName(requestFrom("/CN=anna/CN=Users", "anna.example"), "cert:anna.example")
 
@@ -194,5 +200,38 @@ func TestRefusalHasACommandThatGrantsTheCertificate(t *testing.T) {
 	_, err := s.Authenticate(s.requestFromSubject(pkix.Name{}), false)
 	if err == nil || !strings.Contains(err.Error(), "needs a certificate with a subject") {
 		t.Errorf("a certificate without a name gets %v, want a refusal that says what it lacks", err)
+	}
+}
+
+// Another caller would have other idempotency keys, so a retry from before the new grant would be stored again.
+func TestRefusalOfARenamedCertificateKeepsItsCaller(t *testing.T) {
+	t.Parallel()
+	testenv.NeedPrograms(t, "bash")
+	for grantName, want := range map[string]string{
+		"":            "--name|cert:CN=Users|--certificate|CN=Users,CN=anna|",
+		"Anna's till": "--name|Anna's till|--certificate|CN=Users,CN=anna|",
+		"-till":       "--name=-till|--certificate|CN=Users,CN=anna|",
+	} {
+		s := newTLSEnv(t, access.TLSOptions{})
+		old := access.Grant{Name: grantName, Certificate: "CN=Users", Scopes: []string{"consume"}}
+		old, err := s.file.AllowCertificate(old, s.now())
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.reload()
+
+		r := s.requestFromTemplate(&x509.Certificate{RawSubject: encodeSubject(t, parseSubject("/CN=anna/CN=Users"))})
+		_, arguments, _ := strings.Cut(s.wantRefused(r, access.CodeForbidden).Detail, "oncelog token create --scope SCOPE ")
+		words, err := exec.Command("bash", "-c", `printf '%s|' `+arguments).CombinedOutput()
+		if err != nil || string(words) != want {
+			t.Errorf("bash reads %s as %q (%v), want %q", arguments, words, err, want)
+		}
+
+		renamed := access.Grant{Name: old.Name, Certificate: "CN=Users,CN=anna", Scopes: old.Scopes}
+		if _, err := s.file.AllowCertificate(renamed, s.now()); err != nil {
+			t.Fatal(err)
+		}
+		s.reload()
+		s.wantCallerName(r, old.Name)
 	}
 }
