@@ -75,7 +75,8 @@ func expireInPartition(t *testing.T, s *server.Server, partition int, pid int64,
 	}
 }
 
-func TestExpiryEndsTheGapOfAWrongFirstBatch(t *testing.T) {
+// The server cannot tell a wrong first batch from a restore that has lost all of the producer's records.
+func TestExpiryWithoutStateEndsTheAlarmAndKeepsTheReport(t *testing.T) {
 	t.Parallel()
 	for name, prepare := range map[string]func(t *testing.T, s *server.Server) (epoch int64){
 		"of a new producer": func(t *testing.T, s *server.Server) int64 {
@@ -107,12 +108,15 @@ func TestExpiryEndsTheGapOfAWrongFirstBatch(t *testing.T) {
 
 				expireInPartition(t, s, 1, 0, http.StatusNoContent)
 				status := nextStatus(t, s)
-				wantFindings(t, status, "ok")
-				if strings.Contains(status.Sentence, "missing") {
-					t.Errorf("the headline is %q, want no missing records", status.Sentence)
+				wantFindings(t, status, "ok", "over out-of-order-sequence")
+				if !strings.Contains(status.Sentence, "missing") {
+					t.Errorf("the headline is %q, want it to mention missing records", status.Sentence)
 				}
-
 				expireInPartition(t, s, 1, 0, http.StatusNotFound)
+
+				// A producer that comes back with the same gap is stuck again.
+				appendTo(t, s, 1, 0, epoch, farAhead, 1, http.StatusConflict)
+				wantAdvice(t, s)
 				appendTo(t, s, 1, 0, epoch, 0, 1, http.StatusOK)
 			})
 		})

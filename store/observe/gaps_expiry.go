@@ -8,7 +8,8 @@ import (
 )
 
 // A producer whose first batch was refused has a gap, but no state that could expire. If it never comes back, nothing
-// would end its finding. So a request to expire such a producer ends the gap instead.
+// would end its alarm. So a request to expire such a producer marks the gap as abandoned instead. The gap must stay as
+// a report, because a restore that has lost all of a producer's records looks just like a wrong first batch.
 
 // An expiryObserver intercepts [store.Expiry] for an [Engine]. The Engine cannot have the method itself, or
 // [store.As] would find it even if the wrapped engine cannot expire producers.
@@ -31,7 +32,7 @@ func withExpiryObserver(inner store.Engine, observer *Engine) store.Engine {
 func (e *expiryObserver) Unwrap() store.Engine { return e.Engine }
 
 // ExpireProducer implements [store.Expiry]. For a producer without state it fails, as that interface promises, but with
-// a gapEndedError if it has ended a gap.
+// a gapEndedError if it has ended the alarm of a gap.
 func (e *expiryObserver) ExpireProducer(ctx context.Context, p store.Partition, id int64) error {
 	err := e.expiry.ExpireProducer(ctx, p, id)
 	missing, ok := errors.AsType[*store.Error](err)
@@ -39,12 +40,12 @@ func (e *expiryObserver) ExpireProducer(ctx context.Context, p store.Partition, 
 		return err
 	}
 
-	// The gaps of the epochs that have expired raise no alarm, and remain as a report of their missing records.
+	// The gaps of the epochs that have expired already raise no alarm.
 	expiredEpoch := int64(-1)
 	if tombstone := missing.Sequence; tombstone != nil {
 		expiredEpoch = tombstone.LastEpoch
 	}
-	if !e.observer.dropGapsAfterEpoch(producerKey{p, id}, expiredEpoch) {
+	if !e.observer.abandonGapsAfterEpoch(producerKey{p, id}, expiredEpoch) {
 		return err
 	}
 
@@ -52,7 +53,7 @@ func (e *expiryObserver) ExpireProducer(ctx context.Context, p store.Partition, 
 	return gapEndedError{err}
 }
 
-// A gapEndedError is the error for a producer that had no state to expire, but whose gap has been ended.
+// A gapEndedError is the error for a producer that had no state to expire, but whose gap no longer raises an alarm.
 type gapEndedError struct{ error }
 
 func (e gapEndedError) Unwrap() error { return e.error }
@@ -60,16 +61,23 @@ func (e gapEndedError) Unwrap() error { return e.error }
 // HasEndedGap marks the error for package server, which reports it as a success.
 func (gapEndedError) HasEndedGap() {}
 
-// dropGapsAfterEpoch stops tracking a producer's gaps in later epochs, and reports whether it had any.
-func (e *Engine) dropGapsAfterEpoch(k producerKey, epoch int64) (hasDropped bool) {
+// abandonGapsAfterEpoch marks a producer's gaps in later epochs as abandoned, and reports whether that has changed any.
+func (e *Engine) abandonGapsAfterEpoch(k producerKey, epoch int64) (hasChanged bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
 	for _, g := range e.gaps.byProducer[k] {
-		if g.Producer.Epoch > epoch {
-			e.dropGap(g)
-			hasDropped = true
+		if g.Producer.Epoch <= epoch || g.Abandoned {
+			continue
 		}
+
+		// A young gap must not page the operator later, who has just dealt with it.
+		if g.Watched {
+			e.counts.PassingGaps++
+		}
+		g.Abandoned, g.Watched, g.Hidden = true, false, false
+		e.saveGapsSoon()
+		hasChanged = true
 	}
-	return hasDropped
+	return hasChanged
 }

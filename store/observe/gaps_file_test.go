@@ -83,14 +83,6 @@ func TestClosedGapStaysClosedAfterACrash(t *testing.T) {
 			crash()
 			r.wantCommit("", appendOf(p, pid, 1, 0, "a", 1))
 		},
-		"a gap that an expiry has ended": func(r *rig, _ func()) {
-			pid := r.newProducer()
-			r.wantCommitWith(r.t.Context(), store.CodeOutOfOrderSequence, appendOf(p, pid, 0, 1, "a", 1))
-			expiry, _ := store.As[store.Expiry](r.Engine)
-			if err := expiry.ExpireProducer(r.t.Context(), p, pid); store.CodeOf(err) != store.CodeUnknownProducerID {
-				r.t.Errorf("ExpireProducer = %v, want the error for a producer without state", err)
-			}
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withRig(t, func(r *rig) {
