@@ -54,3 +54,34 @@ func TestWipe(t *testing.T) {
 		}
 	}
 }
+
+// A file is wiped one MiB at a time, and no page between two of those steps may be left out.
+func TestWipeCoversEveryPageOfALargeFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	j := openAndReplay(t, dir, 0, 0)
+	write := func(payload []byte) {
+		t.Helper()
+		if _, err := j.Write(append(j.Begin(), payload...)); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	secret := []byte("erase me")
+	write(bytes.Repeat(secret, (3<<20+pageSize)/len(secret)))
+	j.StartWiping()
+	for range 4 {
+		write([]byte("later"))
+		rotate(t, j)
+		if err := j.Wiper()(); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	for i := range 3 {
+		content, err := os.ReadFile(journalFile(dir, i))
+		if at := bytes.Index(content, secret); err != nil || at >= 0 {
+			t.Errorf("file %d has the erased data at byte %d (read error: %v), want it nowhere", i, at, err)
+		}
+	}
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/kafka"
+	"github.com/oncelog/oncelog/store/offsets"
 )
 
 // send sends a JSON body to a path below that of the consumer which has the topic's name, and expects status 200.
@@ -199,6 +200,27 @@ func TestCommitThatIsFencedInFlightReportsNoPosition(t *testing.T) {
 	}
 	if got := readPosition(t, s, w.input.Topic, 0).NextOffset; got != 4 {
 		t.Errorf("the position is %d, want that of the seek, 4", got)
+	}
+}
+
+// The first attempt has staged a position, but another gateway aborts it, and commits an offset out of order.
+func TestCommitReportsThePositionOfItsLastAttempt(t *testing.T) {
+	t.Parallel()
+	s, other := open(t), open(t)
+	w := newTransformer(t, s, 5)
+
+	u, outOfOrder := w.heartbeat(1), w.heartbeat(0)
+	outOfOrder.Positions[0].Done = offsets.Of(offsets.Range{First: 3, Last: 3})
+	u.Caller = beforeCommit(func() error {
+		errBegin := other.BeginTransactionOf(t.Context(), s)
+		_, errCommit := other.Commit(t.Context(), outOfOrder)
+		return errors.Join(errBegin, errCommit)
+	})
+
+	reported, err := commitWithReport(t.Context(), s, u)
+	stored := readPosition(t, s, w.input.Topic, 0)
+	if err != nil || stored.Done.Empty() || !reflect.DeepEqual(reported, []store.ConsumerPosition{stored}) {
+		t.Errorf("the commit got %v and reported %+v; want the stored position %+v, with a done offset", err, reported, stored)
 	}
 }
 
