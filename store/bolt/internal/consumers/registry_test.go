@@ -2,6 +2,7 @@ package consumers
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -209,6 +210,17 @@ func TestGenerationsSkipOnceAfterAPossibleRollback(t *testing.T) {
 		commit(first)
 		if got := r.NextGeneration(0); got != first+1 {
 			t.Errorf("in the next commit group, the next generation is %d, want %d", got, first+1)
+		}
+	}
+}
+
+func TestFencedCommitNamesTheMemberThatHasThePartition(t *testing.T) {
+	t.Parallel()
+	p := leased()
+	for holder, want := range map[string]string{"billing-0": `member "billing-0" has claimed`, "": "no member holds"} {
+		p.Holder = holder
+		if err := p.CheckGeneration(6); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("CheckGeneration = %v, want an error with %q", err, want)
 		}
 	}
 }
