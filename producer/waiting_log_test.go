@@ -25,10 +25,12 @@ func (l *waitingLog) WithAttrs([]slog.Attr) slog.Handler       { return l }
 
 func (l *waitingLog) Handle(_ context.Context, line slog.Record) error {
 	if strings.HasPrefix(line.Message, "oncelog:") {
-		l.print(rec(line.Message))
+		l.print(lineOf(line.Message))
 	}
 	return nil
 }
+
+func lineOf(text string) producer.Record { return producer.Record{Topic: "t", Value: []byte(text)} }
 
 func (l *waitingLog) print(line producer.Record) {
 	l.lock <- struct{}{}
@@ -36,6 +38,13 @@ func (l *waitingLog) print(line producer.Record) {
 
 	l.lines = append(l.lines, string(line.Value))
 	_, _ = l.producer.Send(context.Background(), line).Wait(context.Background())
+}
+
+func (l *waitingLog) linesAfterAMinute() []string {
+	time.Sleep(time.Minute)
+	l.lock <- struct{}{}
+	defer func() { <-l.lock }()
+	return l.lines
 }
 
 func TestWarningsDoNotDeadlockALogThatWaitsForTheProducer(t *testing.T) {
@@ -75,11 +84,9 @@ func TestWarningsDoNotDeadlockALogThatWaitsForTheProducer(t *testing.T) {
 				c.prepare(w)
 				log.print(c.line)
 
-				time.Sleep(time.Minute)
-				log.lock <- struct{}{}
-				defer func() { <-log.lock }()
-				if !slices.ContainsFunc(log.lines, func(line string) bool { return strings.Contains(line, c.want) }) {
-					t.Errorf("got the lines %q, want one with %q", log.lines, c.want)
+				lines := log.linesAfterAMinute()
+				if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, c.want) }) {
+					t.Errorf("got the lines %q, want one with %q", lines, c.want)
 				}
 			})
 		})

@@ -1,0 +1,162 @@
+package producer
+
+import (
+	"context"
+	"sync"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+// A Tx collects the records and consumer positions that [Producer.Transact] commits. Several goroutines may use it,
+// but the transaction's function must wait for them, because a Tx accepts nothing once that has returned.
+type Tx struct {
+	ctx context.Context // a Tx lives only during the Transact call that owns this context
+	p   *Producer
+
+	mu          sync.Mutex // guards the fields below, which no longer change once state is not txOpen
+	state       txState
+	records     []partitionedRecord
+	commits     []openapi.TransactionCommit
+	failedSends map[Code]failedSend // the first failure of Send with each code
+	lookupErr   error               // why Send last failed to choose a partition for a valid topic name
+}
+
+// A txState says whether a transaction's function has returned, and how.
+type txState int
+
+const (
+	txOpen txState = iota
+	txSucceeded
+	txFailed
+)
+
+type partitionedRecord struct {
+	topicPartition
+	record       openapi.AppendRecord
+	payloadBytes int
+}
+
+type failedSend struct {
+	topic string
+	err   *Error
+}
+
+// Send adds a record to the transaction. It fails if the record is invalid, if the transaction's function has already
+// returned, or if no partition can be chosen, for example because the topic does not exist. It waits for a topic's
+// metadata as [Producer.Send] does.
+//
+// Return its error from the transaction's function. Otherwise the other records are committed without this one, and
+// a warning is logged.
+//
+// Send copies the key, value and headers, so the caller may reuse them afterwards. A ContentType that is not
+// a valid media type is dropped.
+func (tx *Tx) Send(r Record) error {
+	record, isLookupFailure, err := tx.prepareRecord(&r)
+	isOpen := tx.updateIfOpen("tx.Send", func() {
+		if err != nil {
+			tx.noteFailedSend(r.Topic, err, isLookupFailure)
+			return
+		}
+		tx.records = append(tx.records, record)
+	})
+
+	if !isOpen {
+		return newInvalidArgumentError("the transaction's function has already returned; let it wait for its goroutines")
+	}
+	if err != nil {
+		return err
+	}
+	return nil
+}
+
+// prepareRecord validates and copies a record, and chooses its partition. It may wait for a request, so the caller must
+// not hold tx.mu.
+func (tx *Tx) prepareRecord(r *Record) (_ partitionedRecord, isLookupFailure bool, _ *Error) {
+	rec, err := r.toBatchRecord()
+	if err != nil {
+		return partitionedRecord{}, false, err
+	}
+
+	at, err := tx.p.choosePartition(tx.ctx, r, rec.PayloadBytes())
+	if err != nil {
+		// An invalid name is the record's fault, whatever the response was. It is part of the lookup's URL, so a
+		// firewall or a limit on that URL's length may refuse the request before the server has checked the name.
+		return partitionedRecord{}, isValidTopicName(r.Topic), asDeliveryTimeoutIfBlocked(err)
+	}
+	return partitionedRecord{at, toAppendRecord(&rec), rec.PayloadBytes()}, false, nil
+}
+
+// noteFailedSend remembers why Send has failed. The caller must hold tx.mu.
+func (tx *Tx) noteFailedSend(topic string, err *Error, isLookupFailure bool) {
+	if isLookupFailure {
+		tx.lookupErr = err
+	}
+
+	if tx.failedSends == nil {
+		tx.failedSends = map[Code]failedSend{}
+	}
+	if _, isKnown := tx.failedSends[err.Code]; !isKnown {
+		tx.failedSends[err.Code] = failedSend{topic, err}
+	}
+}
+
+// Commit adds a consumer's position to the transaction; it does not commit the transaction itself. Package
+// consumer calls it automatically.
+func (tx *Tx) Commit(c openapi.TransactionCommit) {
+	if c.After != nil {
+		c.After = new(*c.After) // the caller may reuse its variable for the next partition
+	}
+	tx.updateIfOpen("tx.Commit", func() { tx.commits = append(tx.commits, c) })
+}
+
+// updateIfOpen calls update with tx.mu held, unless the transaction's function has returned.
+func (tx *Tx) updateIfOpen(method string, update func()) (isOpen bool) {
+	tx.mu.Lock()
+	state := tx.state
+	if state == txOpen {
+		update()
+	}
+	tx.mu.Unlock()
+
+	// A function that has failed may leave goroutines behind without harm, because none of its records is stored.
+	if state == txSucceeded {
+		tx.p.client.slips.transactionUsedAfterReturn(method)
+	}
+	return state == txOpen
+}
+
+// fill calls the transaction's function, and returns its error. Afterwards, the transaction no longer changes.
+func (tx *Tx) fill(f func(*Tx) error) error {
+	err := f(tx)
+
+	tx.mu.Lock()
+	tx.state = txSucceeded
+	if err != nil {
+		tx.state = txFailed
+	}
+	tx.mu.Unlock()
+
+	if err != nil {
+		return err
+	}
+	for _, failed := range tx.failedSends {
+		tx.p.client.slips.sendErrorIgnored(failed.topic, failed.err)
+	}
+	return nil
+}
+
+// buildRequest returns the transaction's request, with the records grouped into one append per partition.
+func (tx *Tx) buildRequest() openapi.TransactionRequest {
+	q := openapi.TransactionRequest{Commits: tx.commits}
+	index := map[topicPartition]int{}
+	for _, r := range tx.records {
+		i, ok := index[r.topicPartition]
+		if !ok {
+			i = len(q.Appends)
+			index[r.topicPartition] = i
+			q.Appends = append(q.Appends, openapi.TransactionAppend{Topic: r.topic, Partition: int64(r.partition)})
+		}
+		q.Appends[i].Records = append(q.Appends[i].Records, r.record)
+	}
+	return q
+}
