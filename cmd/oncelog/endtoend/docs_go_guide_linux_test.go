@@ -127,6 +127,7 @@ func (r *docShell) startProgram(name string) (program *exec.Cmd, input io.Writer
 	defer out.Close()
 
 	program = exec.CommandContext(r.t.Context(), filepath.Join(r.root, "bin", name))
+	program.Env = append(os.Environ(), "MEMBER=billing-1") // as the guide starts its worker
 	program.Stdout, program.Stderr = out, out
 	input, err = program.StdinPipe()
 	must(r.t, err)
