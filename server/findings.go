@@ -45,7 +45,6 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 		return problem.New(store.CodeNotReady, list.Summary)
 	}
 
-	x.Header()["Cache-Control"] = request.NoStore
 	return x.JSON(http.StatusOK, list)
 }
 

@@ -119,6 +119,12 @@ func (a *response) wantRefusedIfRevoked(revoked bool) {
 // statusOf returns the status of a response without reading its body, since streams do not end.
 func (l *authEnv) statusOf(method, path, body, header string) int {
 	l.t.Helper()
+	return l.responseOf(method, path, body, header).StatusCode
+}
+
+// responseOf is like statusOf, but returns the response, with its body closed.
+func (l *authEnv) responseOf(method, path, body, header string) *http.Response {
+	l.t.Helper()
 	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, l.url+path, strings.NewReader(body))
@@ -137,7 +143,7 @@ func (l *authEnv) statusOf(method, path, body, header string) int {
 	}
 
 	resp.Body.Close()
-	return resp.StatusCode
+	return resp
 }
 
 // asBasicPassword converts a Bearer header to a Basic header with the token as its password.

@@ -287,7 +287,6 @@ func (e *topicExporter) beginResponse() {
 
 	h := e.x.Header()
 	h["Content-Type"] = []string{e.q.media}
-	h["Cache-Control"] = request.NoStore
 	// Declare gzip as the Content-Type, not as a Content-Encoding. Clients decode the latter transparently, and
 	// many of them would not report a truncated gzip stream.
 	if e.gzip != nil {
