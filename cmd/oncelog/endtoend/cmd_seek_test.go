@@ -88,3 +88,21 @@ func TestSeekToATimeSkipsNoRecordOfAPush(t *testing.T) {
 	g.wantOutputContains(0, "consumers seek t shop"+later)
 	g.wantOutputContains(0, "consumers seek t shop --to 2000-01-01T00:00:00Z", "repeats")
 }
+
+// With a misspelt name, the consumer that was meant does not move.
+func TestSeekSaysThatItHasCreatedAConsumer(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.oncelog("topic", "create", "t")
+
+	said := g.startCommand("consumers", "seek", "t", "biling", "--to", "latest").wait(exitOK)
+	advised := regexp.MustCompile(`no consumer "biling", so the seek has created it.* run oncelog (.*)`).FindStringSubmatch(said)
+	if advised == nil || !strings.Contains(g.oncelog(strings.Fields(advised[1])...), "biling") {
+		t.Errorf("the first seek says %q, want it to name the new consumer, and a command that lists it", said)
+	}
+
+	said = g.startCommand("consumers", "seek", "t", "biling", "--to", "latest").wait(exitOK)
+	if strings.Contains(said, "created") {
+		t.Errorf("the second seek says %q, want no word of a new consumer", said)
+	}
+}
