@@ -1,18 +1,27 @@
-"""Recognises a handler whose body does not run when it is called, so that its records must not count as done.
+"""Recognises a handler that returns without having done its work.
 
-Such a mistake would affect every record. It therefore stops the worker, instead of counting as a failed attempt and
-making dead letters.
+If its body does not even run, every record would be affected. That stops the worker, instead of counting as a failed
+attempt and making dead letters. Other suspicious return values only get a warning, because the work may get done.
 """
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
+import asyncio
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterable
+from concurrent.futures import Future
 from functools import partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, CO_ITERABLE_COROUTINE, isawaitable
 from types import FunctionType, MethodType
+from typing import cast
+
+from ._logs import warn_once
+from ._record import Ack, EachAck
 
 _NEEDS_LOOP = "the handler is async, so use AsyncClient instead of Client"
 _GENERATOR_ADVICE = "the worker does not iterate over it, so use a function without yield (a transform calls tx.send)"
+
+_FUTURES = (Future, asyncio.Future)
+_PLAIN_VALUES = (int, float, str, bytes, list, tuple, set, dict)
 
 
 def check_handler(handler: Callable[..., object], has_loop: bool) -> None:
@@ -20,6 +29,9 @@ def check_handler(handler: Callable[..., object], has_loop: bool) -> None:
 
     Checking only the result would miss a generator with the wrong parameters, whose call fails like any other attempt.
     """
+    if not callable(handler):
+        raise TypeError(f"the handler must be a function, not {type(handler).__name__}; pass it without calling it")
+
     flags = _code_flags(handler) or _code_flags(type(handler).__call__)
     is_async = flags & (CO_COROUTINE | CO_ITERABLE_COROUTINE)  # `types.coroutine` makes a generator awaitable
     if is_async and not has_loop:
@@ -39,6 +51,38 @@ def check_returned(returned: object, has_loop: bool) -> None:
         raise TypeError("the handler has returned a coroutine that it has not awaited")
     if isinstance(returned, (Generator, AsyncGenerator)) and not _has_ended(returned):
         raise TypeError(f"the handler has returned a generator; {_GENERATOR_ADVICE}")
+
+
+def warn_of_returned(returned: object, consumer: str, has_no_results: bool) -> None:
+    """Warns of a return value that the worker ignores, although the handler probably counts on it.
+
+    `has_no_results` is true for a transform that has sent nothing so far. Once it has, a value that comes without a
+    record is more likely to mean that the input was skipped.
+    """
+    is_collection = type(returned) in (list, tuple, set)
+    for value in cast(Iterable[object], returned) if is_collection else [returned]:
+        if _is_unfinished(value):
+            slip = "a future that is pending or has failed; wait for it in the handler, with result() or await"
+        elif isinstance(value, BaseException):
+            slip = "an exception; to have the record retried, raise it"
+        elif has_no_results and _may_be_result(value):
+            slip = "a value without sending anything; to store a result, pass it to tx.send"
+        else:
+            continue
+        return warn_once("the consumer %s commits a record although its handler has returned %s", consumer, slip)
+
+
+def _is_unfinished(value: object) -> bool:
+    if isinstance(value, _FUTURES):
+        return not value.done() or value.cancelled() or value.exception() is not None
+    return isinstance(value, Coroutine) and not _has_ended(value)
+
+
+def _may_be_result(value: object) -> bool:
+    """A filter such as `wanted and tx.send(...)` returns a bool or an empty value. An ack shows a stored result."""
+    if value is None or isinstance(value, (bool, Ack, EachAck, *_FUTURES)):
+        return False
+    return not isinstance(value, _PLAIN_VALUES) or bool(value)  # other types may refuse `bool`, as arrays do
 
 
 def _code_flags(function: object) -> int:

@@ -22,6 +22,7 @@ Manner = Literal["now", "later", "never"]
 
 _manner: ThreadVar[Manner] = ThreadVar("oncelog_manner", default="now")
 _later = Pool("oncelog-log", 1)
+_warned: dict[tuple[str, ...], object] = {}  # by the arguments of `warn_once`
 
 # A logger's filter does not apply to its children, so each is listed. After `httpx2.alias_httpx()`, importing httpx
 # gives httpx2, which logs under its own names. hpack encodes the headers of HTTP/2.
@@ -63,6 +64,13 @@ def report(level: int, message: str, *args: object) -> None:
         _later.run(partial(_log, level, message, *args))
     else:
         _log(level, message, *args)
+
+
+def warn_once(message: str, *args: str) -> None:
+    """Warns of a programmer's mistake, unless this process has already logged the same line."""
+    this_call = object()
+    if _warned.setdefault((message, *args), this_call) is this_call:
+        report(logging.WARNING, message, *args)
 
 
 def await_reports(timeout: float) -> None:

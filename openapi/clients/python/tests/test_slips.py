@@ -1,0 +1,328 @@
+"""A programmer's slip is refused or gets one warning, and the correct program next to it gets neither."""
+
+import asyncio
+import itertools
+import math
+import threading
+from concurrent.futures import Future, ThreadPoolExecutor
+from unittest import mock
+from uuid import uuid4
+
+import httpx
+import test_concurrency
+from test_guarantees import WarningsCase
+from test_handlers import CONCURRENT, SERIAL, TRANSFORM, WORKERS
+from test_hosts import HEAD, Program
+
+from oncelog import Ack, AsyncClient, Client, Error, _logs, _transaction
+
+
+class Case(WarningsCase, test_concurrency.Case):
+    def setUp(self):
+        super().setUp()
+        _logs._warned.clear()
+
+    def assert_warns(self, *patterns):
+        """Checks all warnings since the last call."""
+        _logs.await_reports(30)
+        said = [text % tuple(values) for _, text, *values in (call.args for call in self.logger.log.call_args_list)]
+        self.logger.reset_mock()
+        self.assertEqual(len(said), len(patterns), said)
+        for line, pattern in zip(said, patterns, strict=True):
+            self.assertRegex(line, pattern)
+
+
+def finished(result=None, error=None):
+    future = Future()
+    future.set_exception(error) if error else future.set_result(result)
+    return future
+
+
+class HandlerTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.input, self.out = self.topic(values=range(3)), self.topic("out")
+        self.log.close_topic(self.input)
+        self.consumers = (f"c{n}" for n in itertools.count())
+
+    def run_worker(self, handler, on_loop=False, kind=SERIAL, **options):
+        method, concurrency = kind
+        log = AsyncClient(self.server.url) if on_loop else self.log
+        options |= {"concurrency": concurrency, "stop": self.stop}
+        running = getattr(log, method)(self.input, next(self.consumers), handler, **options)
+        if on_loop:
+            asyncio.run(running)
+            asyncio.run(log.close())
+        self.assertFalse(self.stop.is_set(), "the worker has not reached the end of the topic")
+
+    def test_returned_future_or_exception(self):
+        for returned, advice in [
+            (Future(), "result()"),
+            ([finished(), Future()], "result()"),
+            (finished(error=ValueError()), "result()"),
+            (ValueError("declined"), "raise it"),
+            ((None, ValueError("declined")), "raise it"),
+        ]:
+            for on_loop, kind in WORKERS:
+                with self.subTest(returned, on_loop=on_loop, kind=kind):
+                    self.run_worker(lambda *_, returned=returned: returned, on_loop, kind)
+                    self.assert_warns(rf"^the consumer c\d+ .*{advice}")
+
+    def test_returned_send(self):
+        answered = threading.Event()
+        self.addCleanup(answered.set)
+        slow = self.intercepted(lambda _, pass_on: answered.wait(60) and pass_on())
+        self.run_worker(lambda record: slow.send(self.out, record.value))
+        answered.set()
+        self.assert_warns("pending")
+
+    def test_returned_task(self):
+        async def start_task(_):
+            return asyncio.create_task(asyncio.sleep(60))
+
+        self.run_worker(start_task, on_loop=True)
+        self.assert_warns("pending")
+
+        self.run_worker(lambda _: asyncio.sleep(0, "awaited by the worker"), on_loop=True)
+        self.assert_warns()
+
+    def test_finished_work_may_be_returned(self):
+        def wait_and_return(record, *_):
+            (sent := self.log.send(self.out, record.value)).result()
+            return sent
+
+        for handler in wait_and_return, lambda record, *_: self.log.append(self.out, record.value):
+            for on_loop, kind in WORKERS:
+                self.run_worker(handler, on_loop, kind)
+        for kind in SERIAL, CONCURRENT:
+            self.run_worker(lambda record: {"invoice": record.value}, kind=kind)
+        self.assert_warns()
+
+    def test_transform_returns_its_result(self):
+        results = {"invoice": 1}, "text", 17, [{"invoice": 1}], object()
+        for result, on_loop in itertools.product(results, [False, True]):
+            with self.subTest(result, on_loop=on_loop):
+                self.run_worker(lambda *_, result=result: result, on_loop, TRANSFORM)
+                self.assert_warns("pass it to tx.send")
+
+    def test_transform_may_filter(self):
+        for handler in [
+            lambda record, tx: record.value and tx.send(self.out, 1),
+            lambda record, tx: record.value < 2 or tx.send(self.out, 1),
+            lambda record, tx: [tx.send(self.out, n) for n in range(record.value)],
+            lambda record, tx: "skipped" if record.value else (tx.send(self.out, 1), "sent"),
+        ]:
+            self.run_worker(handler, kind=TRANSFORM)
+        self.assert_warns()
+
+    def test_handler_is_no_function(self):
+        for on_loop in False, True:
+            with self.assertRaisesRegex(TypeError, "must be a function, not NoneType"):
+                self.run_worker(None, on_loop, dead_letter_topic=self.out, max_attempts=1)
+        self.assertEqual(self.values(self.out), [])
+
+    def test_retry_delay_is_nan(self):
+        for kind in SERIAL, CONCURRENT:
+            self.run_worker(mock.Mock(side_effect=[ValueError, None, None, None]), kind=kind, retry_delay=math.nan)
+        self.assert_warns("retry_delay is NaN")
+
+    def test_consumer_is_none(self):
+        self.log.work(self.input, "None", lambda _: None)
+        self.assert_warns()
+
+        self.log.work(self.input, None, lambda _: None)
+        self.assert_warns("unset variable")
+
+    def test_log_has_the_reason_for_a_lost_lease(self):
+        problem = {"code": "consumer-fenced", "detail": "the member has a twin", "outcome": "not-applied"}
+        for kind in SERIAL, CONCURRENT, TRANSFORM:
+            refusals = [httpx.Response(409, json=problem)]
+
+            def refuse_a_commit(request, pass_on, refusals=refusals):
+                return refusals.pop() if refusals and request.method == "PUT" else pass_on()
+
+            self.log = self.intercepted(refuse_a_commit)
+            with self.subTest(kind), self.assertLogs("oncelog", "WARNING") as said:
+                self.run_worker(lambda *_: None, kind=kind, member="twin")
+            self.assertIn("the member has a twin", said.output[0])
+
+
+class TransactionTest(Case):
+    def test_function_is_refused(self):
+        for log in self.log, AsyncClient(self.server.url):
+            with self.assertRaisesRegex(TypeError, "takes no function"):
+                log.transaction(lambda tx: tx.send(self.name, 1))
+
+    def test_threads_may_share_it(self):
+        topic = self.topic()
+        with ThreadPoolExecutor(4) as pool, self.log.transaction() as tx:
+            list(pool.map(lambda n: tx.send(topic, n), range(500)))
+        self.assertEqual(sorted(self.values(topic)), list(range(500)))
+        self.assert_warns()
+
+    def test_send_that_overlaps_the_end_is_refused(self):
+        topic, encode = self.topic(), _transaction.encode
+        encoding, ended = threading.Event(), threading.Event()
+
+        def encode_slowly(*record):
+            encoding.set()
+            ended.wait(60)
+            return encode(*record)
+
+        with ThreadPoolExecutor(1) as pool, mock.patch.object(_transaction, "encode", encode_slowly):
+            with self.log.transaction() as tx:
+                late = [pool.submit(tx.send, topic, n) for n in range(2)]
+                encoding.wait(60)
+            ended.set()
+        self.assertEqual([type(one.exception()) for one in late], [RuntimeError] * 2)
+        self.assert_warns("after its transaction had ended")
+
+
+class ArgumentTest(Case):
+    def test_headers_that_are_no_pairs(self):
+        topic = self.topic()
+        for headers in [{"name": "trace", "value": "abc"}], ("id", "17"), [{"trace", "abc"}]:
+            with self.subTest(headers), self.assertRaisesRegex(Error, "a dict or a list of"):
+                self.log.send(topic, 1, headers=headers)
+
+        for headers in {"id": "17"}, [("id", "17")], [["id", "17"]], zip(["id"], ["17"], strict=True):
+            self.log.send(topic, 1, headers=headers).result()
+        self.assertEqual([record.headers for record in self.log.read(topic)], [[("id", "17")]] * 4)
+
+    def test_partition_as_text(self):
+        topic = self.topic()
+        acks = [self.log.send(topic, "same", partition=partition).result() for partition in (None, "0", 0, "00")]
+        self.assertEqual(acks, [Ack(0, offset, False) for offset in range(4)])
+        self.assert_warns()
+
+    def test_topic_that_is_no_text(self):
+        topic = uuid4()
+        self.log.create_topic(topic)
+        for name in topic, str(topic):
+            self.log.send(name, "same").result()
+        self.log.send(str(topic), "last")
+        self.log.close_topic(topic)
+        self.assertEqual(self.values(topic), ["same", "same", "last"])
+        self.assert_warns()
+
+    def test_topic_is_none(self):
+        with self.assertCode("unknown-topic"):
+            self.log.append(None, 1)
+        self.assert_warns("unset variable")
+
+    def test_place_finds_the_partition_or_refuses(self):
+        self.log.create_topic("17")
+        with Client(self.server.url, producer=self.name) as earlier:
+            earlier.send("17", "stored")
+
+        log = self.client(self.server.url, producer=self.name)
+        self.assertEqual([log.place(*at).next_seq for at in [("17", 0), ("17", "0"), (17, 0)]], [1, 1, 1])
+        for partition in None, "first":
+            with self.assertRaisesRegex(Error, "must be an integer"):
+                log.place("17", partition)
+
+    def test_buffer_size_is_nan(self):
+        with self.assertRaisesRegex(Error, "buffer_bytes"):
+            Client(self.server.url, buffer_bytes=math.nan)
+
+
+class ReaderTest(Case):
+    def test_threads_share_a_reader(self):
+        fetching, refused = threading.Event(), threading.Event()
+
+        def hold_first_request(_, pass_on):
+            if not fetching.is_set():
+                fetching.set()
+                refused.wait(60)
+            return pass_on()
+
+        reader = self.intercepted(hold_first_request).read_topic(self.topic(values=range(3)))
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(next, reader)
+            fetching.wait(60)
+            try:
+                self.assertRaisesRegex(ValueError, "another thread or task", next, reader)
+            finally:
+                refused.set()
+        self.assertEqual([record.value for record in (first.result(), *reader)], [0, 1, 2])
+
+    def test_tasks_share_a_reader(self):
+        async def share(topic):
+            async with AsyncClient(self.server.url) as log:
+                reader = log.read_topic(topic, follow=True)
+                first = asyncio.ensure_future(anext(reader))
+                await asyncio.sleep(0)
+                with self.assertRaisesRegex(RuntimeError, "another thread or task"):
+                    await asyncio.wait_for(anext(reader), 30)
+
+                self.log.append(topic, "after the cancellation")
+                first.cancel()
+                return (await anext(reader)).value
+
+        self.assertEqual(asyncio.run(share(self.topic())), "after the cancellation")
+
+    def test_second_loop_continues_after_an_error_or_a_break(self):
+        reader = self.log.read_topic(self.name)
+        with self.assertCode("unknown-topic"):
+            list(reader)
+
+        self.topic(values=range(3))
+        for _ in reader:
+            break
+        self.assertEqual([record.value for record in reader], [1, 2])
+
+
+class ExitTest(Program):
+    TASKS = """
+        log = AsyncClient(url, buffer_bytes=1, **DISTANT)
+        async def start(write=log.send, count=8):
+            global tasks
+            tasks = [asyncio.create_task(write(topic, n)) for n in range(count)]
+            await asyncio.sleep(0)
+    """
+
+    def test_loop_ends_before_its_writes(self):
+        topic = self.topic()
+        code = """
+            async def transact(topic, n):
+                async with log.transaction() as tx:
+                    tx.send(topic, n)
+        """
+        runs, writes = ("asyncio.run", "asyncio.new_event_loop().run_until_complete"), ("log.send", "transact")
+        for run, write in [*itertools.product(runs, writes), ("asyncio.run", "log.append")]:
+            with self.subTest(run=run, write=write):
+                said = self.run_program(topic, HEAD, self.TASKS, code, f"{run}(start({write}, 2000))")
+                self.assertEqual(said.count("the event loop has ended"), 1, said)
+
+    def test_loop_may_end_during_a_handler(self):
+        code = """
+            async def main():
+                global worker
+                appending = asyncio.Event()
+                async def handle(record):
+                    appending.set()
+                    await log.append(topic, "result")
+                worker = asyncio.create_task(log.work(topic, "c", handle))
+                await appending.wait()
+            asyncio.run(main())
+        """
+        self.assertEqual(self.run_program(self.topic(values=[0]), HEAD, self.TASKS, code), "")
+
+    def test_block_waits_for_its_sends(self):
+        code = """
+            async def main():
+                async with log:
+                    await start()
+            asyncio.run(main())
+        """
+        said = self.run_program(topic := self.topic(), HEAD, self.TASKS, code)
+        self.assertEqual((said, self.values(topic)), ("", list(range(8))))
+
+    def test_program_may_give_up_its_sends(self):
+        code = """
+            async def main():
+                await start()
+                await asyncio.gather(*[asyncio.wait_for(task, 0.01) for task in tasks], return_exceptions=True)
+            asyncio.run(main())
+        """
+        self.assertEqual(self.run_program(self.topic(), HEAD, self.TASKS, code), "")
