@@ -1,7 +1,10 @@
 // Topics, sources, pushes and dead letters.
 import { invalid, OncelogError } from "./errors.js";
+import { checkOptions } from "./options.js";
 import { recordsPath, startText } from "./reader.js";
 import { path } from "./server.js";
+import { checkFilter, stringifySettings } from "./settings.js";
+import { nameOf, refuseNonText } from "./slips.js";
 import { sendableKey } from "./transaction.js";
 const maxPushTimeoutMs = 300_000;
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
@@ -17,7 +20,7 @@ export class Admin {
     /** Creates a topic, or confirms that it exists. Throws "topic-exists" if it has other settings than these. */
     async createTopic(topic, settings) {
         const created = await this.#call("PUT", path("topics", topic), "partitions", settings);
-        await this.#topics.forget(topic);
+        await this.#topics.forget(String(topic));
         return created;
     }
     /** Returns the partitions and the settings of a topic. */
@@ -25,7 +28,9 @@ export class Admin {
         return this.#call("GET", path("topics", topic), "partitions");
     }
     /** Returns all topics, or those whose names contain `search`, sorted by name. */
-    async listTopics({ search } = {}) {
+    async listTopics(options = {}) {
+        checkOptions("listTopics", options);
+        const { search } = options;
         return (await this.#allPages("/topics", search ? { search } : {})).items;
     }
     /**
@@ -35,35 +40,42 @@ export class Admin {
      * appends and transactions first.
      */
     async closeTopic(topic) {
-        const errors = await this.#producer.settle(topic);
+        const name = nameOf("topic", topic);
+        const errors = await this.#producer.settle(name);
         if (errors.length > 0)
             throw errors[0];
-        await this.#producer.checkInputStored(topic);
-        return this.#producer.ending(topic, () => this.#call("POST", path("topics", topic, "close"), "partitions"));
+        await this.#producer.checkInputStored(name);
+        return this.#producer.ending(name, () => this.#call("POST", path("topics", name, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */
     async deleteTopic(topic) {
-        await this.#producer.settle(topic);
-        await this.#producer.ending(topic, () => this.#delete(path("topics", topic), "unknown-topic"));
+        const name = nameOf("topic", topic);
+        await this.#producer.settle(name);
+        await this.#producer.ending(name, () => this.#delete(path("topics", name), "unknown-topic"));
     }
     /**
      * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
      * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
      */
-    async createTicket(topic, { partition, ttlMs } = {}) {
+    async createTicket(topic, options = {}) {
+        checkOptions("createTicket", options);
+        const { partition, ttlMs } = options;
         return this.#call("POST", "/tickets", "ticket", { path: recordsPath(topic, partition), ttlMs });
     }
     /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
-    async createDurableTicket(stream, { ttlMs } = {}) {
+    async createDurableTicket(stream, options = {}) {
+        checkOptions("createDurableTicket", options);
         // A ticket opens one spelling of a path, so this escapes only the characters that a browser would escape.
         const escaped = stream.replace(/^\/v1\/stream\//, "").replace(/[^\w.~/%!$&'()*+,;=:@[\]-]+/g, encodeURIComponent);
-        return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs });
+        return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs: options.ttlMs });
     }
     /**
      * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
      * of a read of the partition, it fails if the topic was replaced or restored since.
      */
-    async erase(topic, partition, offsets, { cursor } = {}) {
+    async erase(topic, partition, offsets, options = {}) {
+        checkOptions("erase", options);
+        const { cursor } = options;
         return this.#call("POST", path("topics", topic, "partitions", partition, "erase"), "erased", { offsets: [...offsets], cursor });
     }
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
@@ -88,10 +100,12 @@ export class Admin {
     }
     /** Makes the server post a consumer's records to a URL. It replaces all earlier settings, but keeps a pause. */
     async setPush(topic, consumer, settings) {
+        checkFilter(settings.filter, { isChange: false });
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: startText(settings.from) });
     }
     /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
     async updatePush(topic, consumer, changes) {
+        checkFilter(changes?.filter, { isChange: true });
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
     }
     /** Returns the settings of a push, its progress and its last attempts. */
@@ -118,7 +132,10 @@ export class Admin {
         return this.#call("PATCH", path("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
     /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
-    async listDeadLetters(topic, consumer, { key } = {}) {
+    async listDeadLetters(topic, consumer, options = {}) {
+        checkOptions("listDeadLetters", options);
+        const { key } = options;
+        refuseNonText("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
@@ -134,6 +151,7 @@ export class Admin {
         // A key that is missing by mistake must not stand for all letters.
         if (only !== undefined && !only?.key)
             throw invalid("the record key of the letters to dismiss must not be empty");
+        checkOptions("dismissAllDeadLetters", only);
         return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", only ? { key: only.key } : { all: true });
     }
     /** Tells what each consumer has done with a record. */
@@ -162,7 +180,7 @@ export class Admin {
         }
     }
     #call(method, url, member, body, waitMs = 0) {
-        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body), waitMs });
+        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && stringifySettings(body), waitMs });
     }
     async #delete(url, gone) {
         try {

@@ -13,7 +13,8 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  * place of a function stops them at once.
  */
 export function countFailure(of, { partition, record, attempt, error, shed }) {
-    const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
+    const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
+    const { retryDelayMs } = of;
     if (error instanceof GeneratorError) {
         of.fail(error);
         return { delayMs: retryDelayMs };

@@ -69,7 +69,7 @@ export class Leases {
         this.#members = new Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = path("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
-        this.#mayHaveStrays = of.options.member !== undefined;
+        this.#mayHaveStrays = of.isNamed;
     }
     /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
     get keepsIdle() {

@@ -1,5 +1,77 @@
-// Copies of the caller's options. A program may change or reuse its objects as soon as a call has returned.
-/** Returns a shallow copy of the named options. Unlike a spread, it includes inherited ones, such as the methods of a class. */
+// The options that callers pass: which ones each method takes, and copies of them.
+import { kindOf, warnOnce } from "./slips.js";
+const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
+const readerOptions = ["where", "contains", "follow", "raw", "signal"];
+const workerOptions = [
+    ...["from", "concurrency", "workers", "member", "leaseMs", "maxRecords", "retryDelayMs", "deadLetterTopic", "maxAttempts"],
+    ...["raw", "signal", "onError", "onTrimmed", "onLeaseLost"],
+];
+const optionsByMethod = {
+    "new Client": new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]),
+    send: new Set(recordOptions),
+    "tx.send": new Set(recordOptions),
+    append: new Set(["idempotencyKey", ...recordOptions]),
+    appendEach: new Set(["idempotencyKeyFrom", "key", "keyFrom", "partition", "missingKey"]),
+    transaction: new Set(["idempotencyKey"]),
+    read: new Set(["partition", "offset", ...readerOptions]),
+    readTopic: new Set(["from", "cursor", "key", ...readerOptions]),
+    work: new Set(workerOptions),
+    transform: new Set(workerOptions),
+    listTopics: new Set(["search"]),
+    createTicket: new Set(["partition", "ttlMs"]),
+    createDurableTicket: new Set(["ttlMs"]),
+    erase: new Set(["cursor"]),
+    listDeadLetters: new Set(["key"]),
+    dismissAllDeadLetters: new Set(["key"]),
+};
+/** The options that each name may stand for, best first. Python's client says `start`, and has no units in its names. */
+const meanings = new Map();
+const synonyms = [["from", "offset", "start"], ["where", "filter"], ["leaseMs", "lease"], ["retryDelayMs", "retryDelay"], ["ttlMs", "ttl"]];
+for (const option of Object.values(optionsByMethod).flatMap((options) => [...options])) {
+    const group = synonyms.find((names) => names.includes(option)) ?? [option];
+    for (const name of group) {
+        const snakeCase = name.replace(/[A-Z]/g, "_$&").toLowerCase();
+        for (const spelling of [name, name.toLowerCase(), snakeCase, snakeCase.replaceAll("_", "-")])
+            meanings.set(spelling, group);
+    }
+}
+/** Objects that are an option's value at best. */
+const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSignal", "Headers", "Uint8Array"]);
+/**
+ * Warns of options that a method would ignore. Fields that mean nothing to any method pass, because a program may use an
+ * object of its own as the options. So does a falsy value, as in `isKeyed && { key }`.
+ */
+export function checkOptions(method, options) {
+    if (!options)
+        return;
+    const accepted = optionsByMethod[method];
+    if (typeof options !== "object" || (options.constructor !== Object && valueKinds.has(kindOf(options)))) {
+        warnOnce(`${method} ignores the ${kindOf(options)} that it has got in place of its options; pass an object, as in { ${[...accepted][0]}: … }`);
+        return;
+    }
+    const given = options;
+    for (const name in given) {
+        const meant = accepted.has(name) ? undefined : meanings.get(name);
+        if (!meant || given[name] === undefined)
+            continue;
+        const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
+        if (isFieldOfStoredRecord)
+            continue;
+        const right = meant.find((option) => accepted.has(option));
+        if (!right)
+            warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
+        else if (given[right] === undefined)
+            warnOnce(`${method} ignores the option ${name}; call it ${right}`);
+    }
+}
+function adviseOtherMethods(options) {
+    const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));
+    return `remove it, or use a method that takes it: ${methods.map(([method]) => method).join(", ")}`;
+}
+/**
+ * Returns a shallow copy of the named options, because a program may change or reuse its objects as soon as a call has
+ * returned. Unlike a spread, it includes inherited ones, such as the methods of a class.
+ */
 export function copyOptions(options, names) {
     return Object.fromEntries(names.map((name) => [name, options[name]]));
 }

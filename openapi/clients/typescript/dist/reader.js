@@ -1,47 +1,21 @@
 // Reading a partition or a whole topic, page by page.
-import { abort, onAbort, reasonOf, throwIfAborted } from "./abort.js";
+import { throwIfAborted } from "./abort.js";
 import { formatCursor, parseCursor } from "./cursor.js";
 import { hasAnyCode, hasCode } from "./errors.js";
+import { ReaderLifetime } from "./lifetime.js";
 import { askLimits } from "./limits.js";
 import { copyOptions } from "./options.js";
 import { decode } from "./record.js";
 import { copyWhere, searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
+import { refuseNonText } from "./slips.js";
 /** It is below the idle limits that proxies commonly have. */
 export const longPollMs = 20_000;
-const cancelled = new Error("the reader was cancelled");
 export const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
 export const recordsPath = (topic, partition) => path("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
-/**
- * Makes a generator's `return` abort `cancel`. Its own would queue behind the wait for the next record, so a follower
- * that a stream has cancelled would keep its connection until a record comes.
- */
-function cancelling(cancel, records) {
-    const finish = records.return.bind(records);
-    const value = (result) => {
-        abort(cancel, cancelled);
-        return finish(result);
-    };
-    return Object.defineProperty(records, "return", { value, writable: true, configurable: true });
-}
 /** Returns one answer after the other, until the reader is cancelled. */
-async function* pages(server, source, options, cancel) {
-    const { signal } = options;
-    const all = answers(server, source, options, cancel.signal);
-    try {
-        for (;;) {
-            // It listens only while it waits, so that a signal does not keep a reader that the program has dropped.
-            const unlisten = onAbort(signal, () => abort(cancel, reasonOf(signal)));
-            const { done, value } = await all.next().finally(unlisten);
-            if (done)
-                return;
-            yield value;
-        }
-    }
-    catch (error) {
-        if (error !== cancelled)
-            throw error;
-    }
+function pages(server, source, options, lifetime) {
+    return lifetime.run(answers(server, source, options, lifetime.signal), options.signal);
 }
 async function* answers(server, source, options, signal) {
     const { follow = false, raw } = options;
@@ -120,17 +94,17 @@ function copyCommonOptions(given) {
 }
 export function readPartition(server, topic, given) {
     const options = { ...copyCommonOptions(given), ...copyOptions(given, ["partition", "offset"]) };
-    const cancel = new AbortController();
+    const lifetime = new ReaderLifetime("call read again, with the offset after the last record");
     async function* records() {
         const { partition = 0, offset = "earliest", raw } = options;
         const url = `${recordsPath(topic, partition)}?`;
         const source = { topic, url, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
-        for await (const page of pages(server, source, options, cancel)) {
+        for await (const page of pages(server, source, options, lifetime)) {
             for (const record of page.records)
                 yield decode(partition, record, raw);
         }
     }
-    return cancelling(cancel, records());
+    return lifetime.watch(records());
 }
 /** Reads all partitions. cursor.ts describes how the reader's position is written. */
 export function readTopic(server, topic, given) {
@@ -139,7 +113,7 @@ export function readTopic(server, topic, given) {
     const from = given.from instanceof Date ? new Date(given.from) : given.from;
     const position = parseCursor(cursor ?? "");
     const { bookmarks } = position;
-    const cancel = new AbortController();
+    const lifetime = new ReaderLifetime("call readTopic again, with the cursor of this reader");
     let isFirstPage = true;
     /** After a rollback, a bookmark would skip new records. So it is checked at the start, and whenever it is applied to a page. */
     function cursorsToCheck({ records }) {
@@ -159,9 +133,10 @@ export function readTopic(server, topic, given) {
             bookmarks.delete(partition);
     }
     async function* records() {
+        refuseNonText("key", key);
         const url = `${recordsPath(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent(startText(from))}`;
-        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, cancel)) {
+        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {
             isFirstPage = false;
             for (const [, bookmark] of bookmarksIn(page))
                 bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short
@@ -178,5 +153,5 @@ export function readTopic(server, topic, given) {
         }
     }
     const get = () => formatCursor(position) || undefined;
-    return Object.defineProperty(cancelling(cancel, records()), "cursor", { get });
+    return Object.defineProperty(lifetime.watch(records()), "cursor", { get });
 }

@@ -1,2 +1,2 @@
 /** The options that workers read while they run. */
-export const retainedOptions = ["concurrency", "workers", "member", "retryDelayMs", "deadLetterTopic", "maxAttempts", "raw", "onError"];
+export const retainedOptions = ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];

@@ -1,13 +1,15 @@
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 import { invalid } from "./errors.js";
-import { refuseReturnedGenerator } from "./generators.js";
 import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
 import { askLimits } from "./limits.js";
+import { checkOptions } from "./options.js";
 import { encode, partitionOf, route } from "./record.js";
+import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
-/** Returns what a function sends with its transaction. `subject` names that function in an error. */
-export async function collect(fill, subject = "the transaction's function") {
+import { refuseNonText } from "./slips.js";
+/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+export async function collect(fill, subject) {
     const records = [];
     let open = true;
     try {
@@ -15,11 +17,12 @@ export async function collect(fill, subject = "the transaction's function") {
             send(topic, value, options = {}) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
+                checkOptions("tx.send", options);
                 records.push(encode(topic, value, options));
             },
         });
-        refuseReturnedGenerator(returned, subject);
-        return records;
+        checkReturned(returned, subject);
+        return { records, returned };
     }
     finally {
         open = false;
@@ -68,8 +71,10 @@ export class Writer {
         if (typeof values === "string" || ArrayBuffer.isView(values))
             throw invalid("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
-        if (options.key !== undefined)
-            query.set("key", options.key);
+        const key = options.key ?? undefined; // a stored record without a key has null
+        refuseNonText("key", key);
+        if (key !== undefined)
+            query.set("key", key);
         if (options.partition !== undefined)
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)

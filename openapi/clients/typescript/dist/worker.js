@@ -12,14 +12,23 @@ import { untilInterrupt } from "./process.js";
 import { startText } from "./reader.js";
 import { SerialWorker } from "./serial.js";
 import { path } from "./server.js";
+import { nameOf, numberOption } from "./slips.js";
 import { retainedOptions } from "./subscription.js";
 const maxConcurrency = 256;
 /** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export async function runWorkers(target, handle, options) {
-    const { concurrency = 1, workers = 1, maxAttempts = 10, member = randomName(), leaseMs = 30_000, deadLetterTopic, signal } = options;
-    const { topic, consumer } = target;
+    const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
+    const [topic, consumer] = [nameOf("topic", target.topic), nameOf("consumer", target.consumer)];
+    const leaseMs = numberOption("leaseMs", options.leaseMs) ?? 30_000;
+    const retryDelayMs = numberOption("retryDelayMs", options.retryDelayMs) ?? 1_000;
+    const maxRecords = numberOption("maxRecords", options.maxRecords ?? undefined) ?? 1_000;
+    // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
+    const isNamed = (options.member ?? "") !== "";
+    const member = isNamed ? options.member : randomName();
     if (!(workers >= 1 && maxAttempts >= 1))
         throw invalid("workers and maxAttempts must be at least 1");
+    if (maxRecords < 1)
+        throw invalid(`maxRecords must be at least 1, but is ${maxRecords}`);
     checkConcurrency(concurrency, workers, target.transforms);
     if (deadLetterTopic === topic)
         throw invalid("the dead-letter topic must differ from the topic that the worker reads");
@@ -27,9 +36,13 @@ export async function runWorkers(target, handle, options) {
     const errors = [];
     const subscription = {
         ...target,
+        topic,
+        consumer,
         handle,
         options: copyOptions(options, retainedOptions),
-        maxRecords: options.maxRecords ?? 1_000,
+        isNamed,
+        maxRecords,
+        retryDelayMs,
         pageLimits: new PageLimits(),
         writeTimes: new WriteTimes(),
         claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },

@@ -29,7 +29,8 @@ const originOf = ({ topic }: Subscription, partition: number, { offset }: Schema
  * place of a function stops them at once.
  */
 export function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): { delayMs: number; letters?: Outgoing[] } {
-  const { deadLetterTopic, maxAttempts = 10, retryDelayMs = 1_000, onError, raw } = of.options;
+  const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
+  const { retryDelayMs } = of;
   if (error instanceof GeneratorError) {
     of.fail(error);
     return { delayMs: retryDelayMs };

@@ -38,7 +38,7 @@ export declare class Admin {
     /** Returns the partitions and the settings of a topic. */
     describeTopic(topic: string): Promise<Schemas["Topic"]>;
     /** Returns all topics, or those whose names contain `search`, sorted by name. */
-    listTopics({ search }?: {
+    listTopics(options?: {
         search?: string;
     }): Promise<Schemas["Topic"][]>;
     /**
@@ -54,19 +54,19 @@ export declare class Admin {
      * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
      * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
      */
-    createTicket(topic: string, { partition, ttlMs }?: {
+    createTicket(topic: string, options?: {
         partition?: number;
         ttlMs?: number;
     }): Promise<Schemas["Ticket"]>;
     /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
-    createDurableTicket(stream: string, { ttlMs }?: {
+    createDurableTicket(stream: string, options?: {
         ttlMs?: number;
     }): Promise<Schemas["Ticket"]>;
     /**
      * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
      * of a read of the partition, it fails if the topic was replaced or restored since.
      */
-    erase(topic: string, partition: number, offsets: Iterable<number>, { cursor }?: {
+    erase(topic: string, partition: number, offsets: Iterable<number>, options?: {
         cursor?: string;
     }): Promise<{
         erased: number;
@@ -99,7 +99,7 @@ export declare class Admin {
      */
     setScheduled(topic: string, consumer: string, scheduled: boolean): Promise<Schemas["Consumer"]>;
     /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
-    listDeadLetters(topic: string, consumer: string, { key }?: {
+    listDeadLetters(topic: string, consumer: string, options?: {
         key?: string;
     }): Promise<Schemas["DeadLetterList"]>;
     /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */

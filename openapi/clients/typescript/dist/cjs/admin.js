@@ -3,8 +3,11 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Admin = void 0;
 // Topics, sources, pushes and dead letters.
 const errors_js_1 = require("./errors.js");
+const options_js_1 = require("./options.js");
 const reader_js_1 = require("./reader.js");
 const server_js_1 = require("./server.js");
+const settings_js_1 = require("./settings.js");
+const slips_js_1 = require("./slips.js");
 const transaction_js_1 = require("./transaction.js");
 const maxPushTimeoutMs = 300_000;
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
@@ -20,7 +23,7 @@ class Admin {
     /** Creates a topic, or confirms that it exists. Throws "topic-exists" if it has other settings than these. */
     async createTopic(topic, settings) {
         const created = await this.#call("PUT", (0, server_js_1.path)("topics", topic), "partitions", settings);
-        await this.#topics.forget(topic);
+        await this.#topics.forget(String(topic));
         return created;
     }
     /** Returns the partitions and the settings of a topic. */
@@ -28,7 +31,9 @@ class Admin {
         return this.#call("GET", (0, server_js_1.path)("topics", topic), "partitions");
     }
     /** Returns all topics, or those whose names contain `search`, sorted by name. */
-    async listTopics({ search } = {}) {
+    async listTopics(options = {}) {
+        (0, options_js_1.checkOptions)("listTopics", options);
+        const { search } = options;
         return (await this.#allPages("/topics", search ? { search } : {})).items;
     }
     /**
@@ -38,35 +43,42 @@ class Admin {
      * appends and transactions first.
      */
     async closeTopic(topic) {
-        const errors = await this.#producer.settle(topic);
+        const name = (0, slips_js_1.nameOf)("topic", topic);
+        const errors = await this.#producer.settle(name);
         if (errors.length > 0)
             throw errors[0];
-        await this.#producer.checkInputStored(topic);
-        return this.#producer.ending(topic, () => this.#call("POST", (0, server_js_1.path)("topics", topic, "close"), "partitions"));
+        await this.#producer.checkInputStored(name);
+        return this.#producer.ending(name, () => this.#call("POST", (0, server_js_1.path)("topics", name, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */
     async deleteTopic(topic) {
-        await this.#producer.settle(topic);
-        await this.#producer.ending(topic, () => this.#delete((0, server_js_1.path)("topics", topic), "unknown-topic"));
+        const name = (0, slips_js_1.nameOf)("topic", topic);
+        await this.#producer.settle(name);
+        await this.#producer.ending(name, () => this.#delete((0, server_js_1.path)("topics", name), "unknown-topic"));
     }
     /**
      * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
      * hour, or for `ttlMs`, up to a week. The topic need not exist yet.
      */
-    async createTicket(topic, { partition, ttlMs } = {}) {
+    async createTicket(topic, options = {}) {
+        (0, options_js_1.checkOptions)("createTicket", options);
+        const { partition, ttlMs } = options;
         return this.#call("POST", "/tickets", "ticket", { path: (0, reader_js_1.recordsPath)(topic, partition), ttlMs });
     }
     /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
-    async createDurableTicket(stream, { ttlMs } = {}) {
+    async createDurableTicket(stream, options = {}) {
+        (0, options_js_1.checkOptions)("createDurableTicket", options);
         // A ticket opens one spelling of a path, so this escapes only the characters that a browser would escape.
         const escaped = stream.replace(/^\/v1\/stream\//, "").replace(/[^\w.~/%!$&'()*+,;=:@[\]-]+/g, encodeURIComponent);
-        return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs });
+        return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs: options.ttlMs });
     }
     /**
      * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
      * of a read of the partition, it fails if the topic was replaced or restored since.
      */
-    async erase(topic, partition, offsets, { cursor } = {}) {
+    async erase(topic, partition, offsets, options = {}) {
+        (0, options_js_1.checkOptions)("erase", options);
+        const { cursor } = options;
         return this.#call("POST", (0, server_js_1.path)("topics", topic, "partitions", partition, "erase"), "erased", { offsets: [...offsets], cursor });
     }
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
@@ -91,10 +103,12 @@ class Admin {
     }
     /** Makes the server post a consumer's records to a URL. It replaces all earlier settings, but keeps a pause. */
     async setPush(topic, consumer, settings) {
+        (0, settings_js_1.checkFilter)(settings.filter, { isChange: false });
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: (0, reader_js_1.startText)(settings.from) });
     }
     /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
     async updatePush(topic, consumer, changes) {
+        (0, settings_js_1.checkFilter)(changes?.filter, { isChange: true });
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
     }
     /** Returns the settings of a push, its progress and its last attempts. */
@@ -121,7 +135,10 @@ class Admin {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
     /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
-    async listDeadLetters(topic, consumer, { key } = {}) {
+    async listDeadLetters(topic, consumer, options = {}) {
+        (0, options_js_1.checkOptions)("listDeadLetters", options);
+        const { key } = options;
+        (0, slips_js_1.refuseNonText)("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
@@ -137,6 +154,7 @@ class Admin {
         // A key that is missing by mistake must not stand for all letters.
         if (only !== undefined && !only?.key)
             throw (0, errors_js_1.invalid)("the record key of the letters to dismiss must not be empty");
+        (0, options_js_1.checkOptions)("dismissAllDeadLetters", only);
         return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", only ? { key: only.key } : { all: true });
     }
     /** Tells what each consumer has done with a record. */
@@ -165,7 +183,7 @@ class Admin {
         }
     }
     #call(method, url, member, body, waitMs = 0) {
-        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && JSON.stringify(body), waitMs });
+        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && (0, settings_js_1.stringifySettings)(body), waitMs });
     }
     async #delete(url, gone) {
         try {

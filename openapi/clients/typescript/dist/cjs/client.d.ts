@@ -52,15 +52,18 @@ export declare class Client extends Admin {
      * Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. The topics
      * must exist, because a transaction creates none.
      */
-    transaction(fill: (tx: Transaction) => unknown, { idempotencyKey }?: {
+    transaction(fill: (tx: Transaction) => unknown, options?: {
         idempotencyKey?: string;
     }): Promise<Ack[]>;
     /**
-     * Reads a partition. Throws "position-lost" if the topic is created again in the meantime, or a restore undoes
-     * records that were read.
+     * Reads a partition until it has caught up, so it also gets records that arrive meanwhile. Throws "position-lost" if
+     * the topic is created again in the meantime, or a restore undoes records that were read.
      */
     read<T = unknown>(topic: string, options?: ReadOptions): AsyncGenerator<StoredRecord<T>, void, undefined>;
-    /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
+    /**
+     * Reads all partitions, each in order, until it has caught up, so it also gets records that arrive meanwhile. With
+     * `follow`, it waits for more until the topic is closed. After a `break` or an error, continue with a new reader at its `cursor`.
+     */
     readTopic<T = unknown>(topic: string, options?: ReadTopicOptions): TopicReader<T>;
     /**
      * Calls `handler` for each record that the consumer has not done yet, until the `signal`, or else Ctrl-C, or the end

@@ -4,14 +4,18 @@ exports.Client = void 0;
 // The client that programs use.
 const admin_js_1 = require("./admin.js");
 const backlog_js_1 = require("./backlog.js");
+const errors_js_1 = require("./errors.js");
 const fence_js_1 = require("./fence.js");
 const generators_js_1 = require("./generators.js");
 const identities_js_1 = require("./identities.js");
+const options_js_1 = require("./options.js");
 const pool_js_1 = require("./pool.js");
 const producer_js_1 = require("./producer.js");
 const reader_js_1 = require("./reader.js");
 const record_js_1 = require("./record.js");
+const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
+const slips_js_1 = require("./slips.js");
 const topics_js_1 = require("./topics.js");
 const transaction_js_1 = require("./transaction.js");
 const worker_js_1 = require("./worker.js");
@@ -23,6 +27,7 @@ class Client extends admin_js_1.Admin {
     #topics;
     #writer;
     constructor(url, options = {}) {
+        (0, options_js_1.checkOptions)("new Client", options);
         const server = new server_js_1.Server(url, options);
         const topics = new topics_js_1.Topics(server);
         const backlog = new backlog_js_1.Backlog(server, options.bufferBytes);
@@ -42,7 +47,8 @@ class Client extends admin_js_1.Admin {
      * partition are stored in the order of the calls.
      */
     send(topic, value, options = {}) {
-        return this.#producer.send(topic, value, options);
+        (0, options_js_1.checkOptions)("send", options);
+        return this.#producer.send((0, slips_js_1.nameOf)("topic", topic), value, options);
     }
     /**
      * Waits until all records from `send` are on disk, and throws their first error since the last flush. It does not wait
@@ -65,38 +71,51 @@ class Client extends admin_js_1.Admin {
      * import, prefer the option `resume`, which also notices a changed input.
      */
     place(topic, partition = 0) {
-        return this.#producer.place(topic, partition);
+        return this.#producer.place((0, slips_js_1.nameOf)("topic", topic), partition);
     }
     /**
      * Stores one record. A later call with the same idempotency key, also by another process, stores nothing and returns
      * a duplicate.
      */
     async append(topic, value, options = {}) {
-        return this.#writer.append((0, record_js_1.encode)(topic, value, options), options.idempotencyKey);
+        (0, options_js_1.checkOptions)("append", options);
+        return this.#writer.append((0, record_js_1.encode)((0, slips_js_1.nameOf)("topic", topic), value, options), options.idempotencyKey);
     }
     /**
      * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. Unlike `append`, it
      * is not fenced when another client claims the producer's name.
      */
     async appendEach(topic, values, options) {
+        (0, options_js_1.checkOptions)("appendEach", options);
         return this.#writer.appendEach(topic, values, options);
     }
     /**
      * Stores what `fill` sends, all or nothing, unless it throws. Returns where the records are, in their order. The topics
      * must exist, because a transaction creates none.
      */
-    async transaction(fill, { idempotencyKey } = {}) {
-        return this.#writer.transact(await (0, transaction_js_1.collect)(fill), { deadline: this.#server.deadline(), idempotencyKey });
+    async transaction(fill, options = {}) {
+        (0, options_js_1.checkOptions)("transaction", options);
+        const { idempotencyKey } = options;
+        const subject = "the transaction's function";
+        const { records, returned } = await (0, transaction_js_1.collect)(fill, subject);
+        if (records.length === 0 && fill.length === 0)
+            (0, returned_js_1.warnOfUnsentResult)(returned, subject, false);
+        return this.#writer.transact(records, { deadline: this.#server.deadline(), idempotencyKey });
     }
     /**
-     * Reads a partition. Throws "position-lost" if the topic is created again in the meantime, or a restore undoes
-     * records that were read.
+     * Reads a partition until it has caught up, so it also gets records that arrive meanwhile. Throws "position-lost" if
+     * the topic is created again in the meantime, or a restore undoes records that were read.
      */
     read(topic, options = {}) {
+        (0, options_js_1.checkOptions)("read", options);
         return (0, reader_js_1.readPartition)(this.#server, topic, options);
     }
-    /** Reads all partitions, each in order, up to the end. With `follow`, it waits for more until the topic is closed. */
+    /**
+     * Reads all partitions, each in order, until it has caught up, so it also gets records that arrive meanwhile. With
+     * `follow`, it waits for more until the topic is closed. After a `break` or an error, continue with a new reader at its `cursor`.
+     */
     readTopic(topic, options = {}) {
+        (0, options_js_1.checkOptions)("readTopic", options);
         return (0, reader_js_1.readTopic)(this.#server, topic, options);
     }
     /**
@@ -106,18 +125,35 @@ class Client extends admin_js_1.Admin {
      * If the handler keeps failing because its producer is fenced or has stopped, this rejects with the handler's error.
      */
     async work(topic, consumer, handler, options = {}) {
-        (0, generators_js_1.refuseGeneratorFunction)(handler, "the handler");
+        (0, options_js_1.checkOptions)("work", options);
+        checkHandler(handler);
+        const subject = `the handler of ${consumer}`;
         const handle = async (record) => {
-            (0, generators_js_1.refuseReturnedGenerator)(await handler(record), "the handler");
+            (0, returned_js_1.checkReturned)(await handler(record), subject);
             return [];
         };
         return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: false }, handle, options);
     }
     /** Like `work`, but what the handler sends with its transaction is stored with the commit: exactly once. */
     async transform(topic, consumer, handler, options = {}) {
-        (0, generators_js_1.refuseGeneratorFunction)(handler, "the handler");
-        const handle = (record) => (0, transaction_js_1.collect)((tx) => handler(record, tx), "the handler");
+        (0, options_js_1.checkOptions)("transform", options);
+        checkHandler(handler);
+        const subject = `the handler of ${consumer}`;
+        let hasSent = false;
+        const handle = async (record) => {
+            const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject);
+            hasSent ||= records.length > 0;
+            if (!hasSent)
+                (0, returned_js_1.warnOfUnsentResult)(returned, subject, handler.length !== 1);
+            return records;
+        };
         return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
     }
 }
 exports.Client = Client;
+/** Otherwise every record would fail, and become a dead letter, or would count as done without any work. */
+function checkHandler(handler) {
+    if (typeof handler !== "function")
+        throw (0, errors_js_1.invalid)(`the handler must be a function, not ${typeof handler}`);
+    (0, generators_js_1.refuseGeneratorFunction)(handler, "the handler");
+}

@@ -73,7 +73,7 @@ class Leases {
         this.#members = new members_js_1.Members(of, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = (0, server_js_1.path)("topics", of.topic, "consumers", of.consumer);
         this.#from = of.claim.from;
-        this.#mayHaveStrays = of.options.member !== undefined;
+        this.#mayHaveStrays = of.isNamed;
     }
     /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
     get keepsIdle() {

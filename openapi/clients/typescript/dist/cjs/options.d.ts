@@ -1,2 +1,29 @@
-/** Returns a shallow copy of the named options. Unlike a spread, it includes inherited ones, such as the methods of a class. */
+declare const optionsByMethod: {
+    "new Client": Set<string>;
+    send: Set<string>;
+    "tx.send": Set<string>;
+    append: Set<string>;
+    appendEach: Set<string>;
+    transaction: Set<string>;
+    read: Set<string>;
+    readTopic: Set<string>;
+    work: Set<string>;
+    transform: Set<string>;
+    listTopics: Set<string>;
+    createTicket: Set<string>;
+    createDurableTicket: Set<string>;
+    erase: Set<string>;
+    listDeadLetters: Set<string>;
+    dismissAllDeadLetters: Set<string>;
+};
+/**
+ * Warns of options that a method would ignore. Fields that mean nothing to any method pass, because a program may use an
+ * object of its own as the options. So does a falsy value, as in `isKeyed && { key }`.
+ */
+export declare function checkOptions(method: keyof typeof optionsByMethod, options: unknown): void;
+/**
+ * Returns a shallow copy of the named options, because a program may change or reuse its objects as soon as a call has
+ * returned. Unlike a spread, it includes inherited ones, such as the methods of a class.
+ */
 export declare function copyOptions<Options, Name extends keyof Options>(options: Options, names: readonly Name[]): Pick<Options, Name>;
+export {};

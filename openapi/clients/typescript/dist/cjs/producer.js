@@ -215,6 +215,8 @@ class Producer {
         if (this.#resumer) {
             throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
         }
+        if (!Number.isInteger(partition))
+            throw (0, errors_js_1.invalid)("the partition must be an integer"); // "0" would find no records
         this.#counted = true;
         await this.#lookUp(topic); // records sent before may be waiting for it too
         const lane = this.#lanes.get(topic)?.get(partition);

@@ -1,7 +1,10 @@
 import { type StoredRecord } from "./record.js";
 import { type SearchOptions } from "./selection.js";
 import { type Server } from "./server.js";
-/** The oldest record, the end, -N for the last N records of each partition, or a time of arrival. */
+/**
+ * The oldest record, the end, -N for the last N records of each partition before any filter, or a time of arrival. A reader
+ * looks up the end at its first iteration, not when it is created.
+ */
 export type Start = "earliest" | "latest" | number | Date;
 interface CommonOptions extends SearchOptions {
     /** Wait for new records instead of stopping at the end, until the topic is closed. */
@@ -14,7 +17,7 @@ interface CommonOptions extends SearchOptions {
 export interface ReadOptions extends CommonOptions {
     /** Optional if the topic has only one partition. */
     partition?: number;
-    /** Where to start: an offset, or -N for the last N records. Default: "earliest". */
+    /** Where to start: an offset, or -N for the last N records before any filter. "latest" is decided at the first iteration. Default: "earliest". */
     offset?: number | "earliest" | "latest";
 }
 export interface ReadTopicOptions extends CommonOptions {

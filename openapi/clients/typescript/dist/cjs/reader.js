@@ -7,48 +7,22 @@ exports.readTopic = readTopic;
 const abort_js_1 = require("./abort.js");
 const cursor_js_1 = require("./cursor.js");
 const errors_js_1 = require("./errors.js");
+const lifetime_js_1 = require("./lifetime.js");
 const limits_js_1 = require("./limits.js");
 const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
 const selection_js_1 = require("./selection.js");
 const server_js_1 = require("./server.js");
+const slips_js_1 = require("./slips.js");
 /** It is below the idle limits that proxies commonly have. */
 exports.longPollMs = 20_000;
-const cancelled = new Error("the reader was cancelled");
 const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
 exports.startText = startText;
 const recordsPath = (topic, partition) => (0, server_js_1.path)("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
 exports.recordsPath = recordsPath;
-/**
- * Makes a generator's `return` abort `cancel`. Its own would queue behind the wait for the next record, so a follower
- * that a stream has cancelled would keep its connection until a record comes.
- */
-function cancelling(cancel, records) {
-    const finish = records.return.bind(records);
-    const value = (result) => {
-        (0, abort_js_1.abort)(cancel, cancelled);
-        return finish(result);
-    };
-    return Object.defineProperty(records, "return", { value, writable: true, configurable: true });
-}
 /** Returns one answer after the other, until the reader is cancelled. */
-async function* pages(server, source, options, cancel) {
-    const { signal } = options;
-    const all = answers(server, source, options, cancel.signal);
-    try {
-        for (;;) {
-            // It listens only while it waits, so that a signal does not keep a reader that the program has dropped.
-            const unlisten = (0, abort_js_1.onAbort)(signal, () => (0, abort_js_1.abort)(cancel, (0, abort_js_1.reasonOf)(signal)));
-            const { done, value } = await all.next().finally(unlisten);
-            if (done)
-                return;
-            yield value;
-        }
-    }
-    catch (error) {
-        if (error !== cancelled)
-            throw error;
-    }
+function pages(server, source, options, lifetime) {
+    return lifetime.run(answers(server, source, options, lifetime.signal), options.signal);
 }
 async function* answers(server, source, options, signal) {
     const { follow = false, raw } = options;
@@ -127,17 +101,17 @@ function copyCommonOptions(given) {
 }
 function readPartition(server, topic, given) {
     const options = { ...copyCommonOptions(given), ...(0, options_js_1.copyOptions)(given, ["partition", "offset"]) };
-    const cancel = new AbortController();
+    const lifetime = new lifetime_js_1.ReaderLifetime("call read again, with the offset after the last record");
     async function* records() {
         const { partition = 0, offset = "earliest", raw } = options;
         const url = `${(0, exports.recordsPath)(topic, partition)}?`;
         const source = { topic, url, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
-        for await (const page of pages(server, source, options, cancel)) {
+        for await (const page of pages(server, source, options, lifetime)) {
             for (const record of page.records)
                 yield (0, record_js_1.decode)(partition, record, raw);
         }
     }
-    return cancelling(cancel, records());
+    return lifetime.watch(records());
 }
 /** Reads all partitions. cursor.ts describes how the reader's position is written. */
 function readTopic(server, topic, given) {
@@ -146,7 +120,7 @@ function readTopic(server, topic, given) {
     const from = given.from instanceof Date ? new Date(given.from) : given.from;
     const position = (0, cursor_js_1.parseCursor)(cursor ?? "");
     const { bookmarks } = position;
-    const cancel = new AbortController();
+    const lifetime = new lifetime_js_1.ReaderLifetime("call readTopic again, with the cursor of this reader");
     let isFirstPage = true;
     /** After a rollback, a bookmark would skip new records. So it is checked at the start, and whenever it is applied to a page. */
     function cursorsToCheck({ records }) {
@@ -166,9 +140,10 @@ function readTopic(server, topic, given) {
             bookmarks.delete(partition);
     }
     async function* records() {
+        (0, slips_js_1.refuseNonText)("key", key);
         const url = `${(0, exports.recordsPath)(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent((0, exports.startText)(from))}`;
-        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, cancel)) {
+        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {
             isFirstPage = false;
             for (const [, bookmark] of bookmarksIn(page))
                 bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short
@@ -185,5 +160,5 @@ function readTopic(server, topic, given) {
         }
     }
     const get = () => (0, cursor_js_1.formatCursor)(position) || undefined;
-    return Object.defineProperty(cancelling(cancel, records()), "cursor", { get });
+    return Object.defineProperty(lifetime.watch(records()), "cursor", { get });
 }

@@ -14,13 +14,15 @@ const json_js_1 = require("./json.js");
 const options_js_1 = require("./options.js");
 const pagehide_js_1 = require("./pagehide.js");
 const served_js_1 = require("./served.js");
+const slips_js_1 = require("./slips.js");
 const token_js_1 = require("./token.js");
 const uplink_js_1 = require("./uplink.js");
 function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
         throw (0, errors_js_1.invalid)(`a name or an id must not be empty, "." or "..", but is "${wrong}"`);
-    return parts.map((part) => `/${encodeURIComponent(part)}`).join("");
+    const kindAt = (i) => String(parts[i - 1]).replace(/s$/, ""); // a topic's name follows "topics", and so on
+    return parts.map((part, i) => `/${encodeURIComponent(part ?? (0, slips_js_1.nameOf)(kindAt(i), part))}`).join("");
 }
 /** Waits, but only until the signal is aborted. */
 function pause(ms, signal) {
@@ -70,7 +72,7 @@ class Server {
         if (authorization)
             this.#headers["Authorization"] = authorization;
         this.#options = (0, options_js_1.copyOptions)(options, ["fetch", "onRetry"]);
-        this.#giveUpAfter = options.giveUpAfter ?? 120_000;
+        this.#giveUpAfter = (0, slips_js_1.numberOption)("giveUpAfter", options.giveUpAfter ?? undefined) ?? 120_000;
         this.uplink = new uplink_js_1.Uplink(this.#giveUpAfter);
     }
     /** In the time of performance.now, which nobody can set. */

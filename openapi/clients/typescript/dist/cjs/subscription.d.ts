@@ -15,7 +15,7 @@ export interface WorkOptions {
     concurrency?: number;
     /** How many partitions are handled at the same time. Default: 1. */
     workers?: number;
-    /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default: random. */
+    /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default, also for "": random. */
     member?: string;
     /** How long after a crash others get the worker's partition, from 1 second to 1 hour. Default: 30 000. */
     leaseMs?: number;
@@ -39,7 +39,7 @@ export interface WorkOptions {
     onLeaseLost?: (partition: number, error: Error) => void;
 }
 /** The options that workers read while they run. */
-export declare const retainedOptions: readonly ["concurrency", "workers", "member", "retryDelayMs", "deadLetterTopic", "maxAttempts", "raw", "onError"];
+export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
 export interface Subscription {
@@ -56,7 +56,10 @@ export interface Subscription {
         values?: "both";
         untilClosed?: true;
     };
+    /** The program has chosen the member's name, so an earlier run may have left leases under it. */
+    isNamed: boolean;
     maxRecords: number;
+    retryDelayMs: number;
     pageLimits: PageLimits;
     writeTimes: WriteTimes;
     /** The server keeps its records in Kafka. */

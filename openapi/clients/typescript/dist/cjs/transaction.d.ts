@@ -11,7 +11,7 @@ export interface AppendEachOptions {
     /** A JSON pointer into each value, such as "/id", or "digest" for its bytes. A list builds the key from several fields. */
     idempotencyKeyFrom: string | readonly string[];
     /** The record key of all values. */
-    key?: string;
+    key?: string | null | undefined;
     /** A JSON pointer to each value's own record key, such as "/customer". Each value goes to the partition of its key. */
     keyFrom?: string;
     partition?: number;
@@ -35,8 +35,11 @@ export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
     send(topic: string, value: unknown, options?: SendOptions): void;
 }
-/** Returns what a function sends with its transaction. `subject` names that function in an error. */
-export declare function collect(fill: (tx: Transaction) => unknown, subject?: string): Promise<Outgoing[]>;
+/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+export declare function collect(fill: (tx: Transaction) => unknown, subject: string): Promise<{
+    records: Outgoing[];
+    returned: unknown;
+}>;
 interface TransactOptions {
     deadline: number;
     idempotencyKey?: string | undefined;

@@ -5,14 +5,16 @@ exports.collect = collect;
 exports.sendableKey = sendableKey;
 // Writes that take one request, and are safe to retry: single records, lists and transactions.
 const errors_js_1 = require("./errors.js");
-const generators_js_1 = require("./generators.js");
 const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
 const limits_js_1 = require("./limits.js");
+const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
+const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
-/** Returns what a function sends with its transaction. `subject` names that function in an error. */
-async function collect(fill, subject = "the transaction's function") {
+const slips_js_1 = require("./slips.js");
+/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+async function collect(fill, subject) {
     const records = [];
     let open = true;
     try {
@@ -20,11 +22,12 @@ async function collect(fill, subject = "the transaction's function") {
             send(topic, value, options = {}) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
+                (0, options_js_1.checkOptions)("tx.send", options);
                 records.push((0, record_js_1.encode)(topic, value, options));
             },
         });
-        (0, generators_js_1.refuseReturnedGenerator)(returned, subject);
-        return records;
+        (0, returned_js_1.checkReturned)(returned, subject);
+        return { records, returned };
     }
     finally {
         open = false;
@@ -73,8 +76,10 @@ class Writer {
         if (typeof values === "string" || ArrayBuffer.isView(values))
             throw (0, errors_js_1.invalid)("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
-        if (options.key !== undefined)
-            query.set("key", options.key);
+        const key = options.key ?? undefined; // a stored record without a key has null
+        (0, slips_js_1.refuseNonText)("key", key);
+        if (key !== undefined)
+            query.set("key", key);
         if (options.partition !== undefined)
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)

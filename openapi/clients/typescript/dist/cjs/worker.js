@@ -15,14 +15,23 @@ const process_js_1 = require("./process.js");
 const reader_js_1 = require("./reader.js");
 const serial_js_1 = require("./serial.js");
 const server_js_1 = require("./server.js");
+const slips_js_1 = require("./slips.js");
 const subscription_js_1 = require("./subscription.js");
 const maxConcurrency = 256;
 /** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 async function runWorkers(target, handle, options) {
-    const { concurrency = 1, workers = 1, maxAttempts = 10, member = (0, json_js_1.randomName)(), leaseMs = 30_000, deadLetterTopic, signal } = options;
-    const { topic, consumer } = target;
+    const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
+    const [topic, consumer] = [(0, slips_js_1.nameOf)("topic", target.topic), (0, slips_js_1.nameOf)("consumer", target.consumer)];
+    const leaseMs = (0, slips_js_1.numberOption)("leaseMs", options.leaseMs) ?? 30_000;
+    const retryDelayMs = (0, slips_js_1.numberOption)("retryDelayMs", options.retryDelayMs) ?? 1_000;
+    const maxRecords = (0, slips_js_1.numberOption)("maxRecords", options.maxRecords ?? undefined) ?? 1_000;
+    // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
+    const isNamed = (options.member ?? "") !== "";
+    const member = isNamed ? options.member : (0, json_js_1.randomName)();
     if (!(workers >= 1 && maxAttempts >= 1))
         throw (0, errors_js_1.invalid)("workers and maxAttempts must be at least 1");
+    if (maxRecords < 1)
+        throw (0, errors_js_1.invalid)(`maxRecords must be at least 1, but is ${maxRecords}`);
     checkConcurrency(concurrency, workers, target.transforms);
     if (deadLetterTopic === topic)
         throw (0, errors_js_1.invalid)("the dead-letter topic must differ from the topic that the worker reads");
@@ -30,9 +39,13 @@ async function runWorkers(target, handle, options) {
     const errors = [];
     const subscription = {
         ...target,
+        topic,
+        consumer,
         handle,
         options: (0, options_js_1.copyOptions)(options, subscription_js_1.retainedOptions),
-        maxRecords: options.maxRecords ?? 1_000,
+        isNamed,
+        maxRecords,
+        retryDelayMs,
         pageLimits: new pagelimits_js_1.PageLimits(),
         writeTimes: new policy_js_1.WriteTimes(),
         claim: { from: (0, reader_js_1.startText)(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },

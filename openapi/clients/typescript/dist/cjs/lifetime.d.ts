@@ -1,0 +1,17 @@
+export declare class ReaderLifetime {
+    #private;
+    /** `advice` says how to continue after an early end. */
+    constructor(advice: string);
+    /** For the reader's requests. */
+    get signal(): AbortSignal;
+    /** Passes pages on until the reader is cancelled. If the caller's `signal` is aborted, it throws the reason. */
+    run<Page>(pages: AsyncGenerator<Page, void>, signal: AbortSignal | undefined): AsyncGenerator<Page, void, undefined>;
+    /**
+     * Makes a generator's `return` cancel the reader. Its own would queue behind the wait for the next record, so a follower
+     * that a stream has cancelled would keep its connection until a record comes.
+     *
+     * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` does
+     * not, because that is how a running loop learns that another part of the program has cancelled it.
+     */
+    watch<T>(records: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined>;
+}

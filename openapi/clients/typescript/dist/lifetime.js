@@ -1,0 +1,71 @@
+// How a reader ends: at the last record, by an error, or because the program cancels it.
+import { abort, onAbort, reasonOf } from "./abort.js";
+import { warnOnce } from "./slips.js";
+const cancelled = new Error("the reader was cancelled");
+export class ReaderLifetime {
+    #cancel = new AbortController();
+    #advice;
+    #state = "open";
+    /** `advice` says how to continue after an early end. */
+    constructor(advice) {
+        this.#advice = advice;
+    }
+    /** For the reader's requests. */
+    get signal() {
+        return this.#cancel.signal;
+    }
+    /** Passes pages on until the reader is cancelled. If the caller's `signal` is aborted, it throws the reason. */
+    async *run(pages, signal) {
+        try {
+            while (this.#state === "open") {
+                // It listens only while it waits, so that a signal does not keep a reader that the program has dropped.
+                const unlisten = onAbort(signal, () => abort(this.#cancel, reasonOf(signal)));
+                const page = await pages.next().finally(unlisten);
+                if (page.done)
+                    this.#state = "complete";
+                else
+                    yield page.value;
+            }
+        }
+        catch (error) {
+            if (error === cancelled)
+                return;
+            this.#state = "failed";
+            throw error;
+        }
+        finally {
+            if (this.#state === "open")
+                this.#state = "cancelled";
+        }
+    }
+    /**
+     * Makes a generator's `return` cancel the reader. Its own would queue behind the wait for the next record, so a follower
+     * that a stream has cancelled would keep its connection until a record comes.
+     *
+     * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` does
+     * not, because that is how a running loop learns that another part of the program has cancelled it.
+     */
+    watch(records) {
+        const [next, finish] = [records.next.bind(records), records.return.bind(records)];
+        const method = (value) => ({ value, writable: true, configurable: true });
+        return Object.defineProperties(records, {
+            return: method((result) => {
+                abort(this.#cancel, cancelled);
+                return finish(result);
+            }),
+            next: method(() => {
+                if (this.#state === "failed")
+                    this.#warnOfReuse("an error");
+                return next();
+            }),
+            [Symbol.asyncIterator]: method(() => {
+                if (this.#state === "cancelled")
+                    this.#warnOfReuse("a loop over it was left early");
+                return records;
+            }),
+        });
+    }
+    #warnOfReuse(cause) {
+        warnOnce(`a reader returns no more records after ${cause}, even if the topic has some; ${this.#advice}`);
+    }
+}

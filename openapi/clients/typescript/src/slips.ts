@@ -1,0 +1,47 @@
+// Guards against a programmer's slips, which no compiler catches in JavaScript. What can never have worked is refused.
+// Anything else gets one warning, because a running program may depend on it.
+import { invalid } from "./errors.js";
+
+const warnings = new Set<string>();
+
+/**
+ * Warns once in a program, even if it creates a client for each request. The warning is noted first, so a console.warn that
+ * sends records with the same slip cannot loop.
+ */
+export function warnOnce(message: string): void {
+  if (warnings.has(message)) return;
+
+  warnings.add(message);
+  console.warn(`oncelog: ${message}`);
+}
+
+/**
+ * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17
+ * and for "17" separately, and the server would take one for a retry of the other.
+ */
+export function nameOf(kind: string, name: unknown): string {
+  if (typeof name === "string") return name;
+
+  if (name === undefined || name === null) {
+    warnOnce(`the name of a ${kind} is ${name}, so it is called "${name}"; pass a string, and check that its variable is set`);
+  }
+  return String(name);
+}
+
+/** Returns an option's number, or undefined for its default. With NaN or null, a worker or a retry could wait forever. */
+export function numberOption(option: string, given: unknown): number | undefined {
+  if (given === undefined) return undefined;
+  if (given !== null && !Number.isNaN(Number(given))) return Number(given);
+
+  warnOnce(`${option} is ${given}, so its default applies; pass a number`);
+  return undefined;
+}
+
+/** Throws for a value that a URL would turn into another text, such as "null", "1,2,3" or "[object Object]". */
+export function refuseNonText(option: string, given: unknown): void {
+  const hasNoText = given === null || given?.toString === Uint8Array.prototype.toString || given?.toString === Object.prototype.toString;
+  if (hasNoText && !Array.isArray(given)) throw invalid(`${option} must be a string or undefined, not ${given === null ? given : kindOf(given)}`);
+}
+
+/** Returns the built-in class of a value, such as "Map". Unlike instanceof, it also works for values from Jest's other realm. */
+export const kindOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);

@@ -1,0 +1,319 @@
+// A programmer's slips, as JavaScript lets them pass. Each is refused or gets one warning, and its correct neighbour stays quiet.
+// The client gives each warning once in a process, so no two tests may cause the same one.
+import assert from "node:assert/strict";
+import { describe, type TestContext, test } from "node:test";
+import { Client, type StoredRecord, type Transaction } from "oncelog";
+import { all, harness, stoppable, upTo } from "./harness.js";
+
+const { server, client, topic, values } = harness("--push-allow", "127.0.0.1/32");
+let topics = 0;
+
+/** Gets a wrong argument past the compiler. */
+const slip = (value: unknown) => value as never;
+const newTopic = (records: unknown[] = []) => topic(`slips-${topics++}`, records);
+
+/** A worker returns at the end of such a topic. */
+async function closedTopic(records: unknown[]): Promise<string> {
+  const name = await newTopic(records);
+  await client().closeTopic(name);
+  return name;
+}
+
+/** Returns a function which asserts that the warnings since its last call match some patterns. */
+function watchWarnings(t: TestContext): (...patterns: RegExp[]) => void {
+  const warnings: string[] = [];
+  t.mock.method(console, "warn", (text: string) => warnings.push(text));
+  return (...patterns) => {
+    const got = warnings.splice(0);
+    assert.equal(got.length, patterns.length, `got the warnings ${JSON.stringify(got)}, expected ${patterns.join(", ") || "none"}`);
+    for (const [i, pattern] of patterns.entries()) assert.match(String(got[i]), pattern);
+  };
+}
+
+describe("options that would be ignored", () => {
+  const each = { idempotencyKeyFrom: "digest" };
+  const cases: [RegExp, (log: Client, name: string) => unknown][] = [
+    [/ send ignores the option idempotencyKey; .*: append, transaction$/, (log, name) => log.send(name, 1, slip({ idempotencyKey: "a" }))],
+    [/ send ignores the option content_type; call it contentType/, (log, name) => log.send(name, 1, slip({ content_type: "a/b" }))],
+    [/tx.send ignores the option idempotencyKey/, (log, name) => log.transaction((tx) => tx.send(name, 1, slip({ idempotencyKey: "a" })))],
+    [/append ignores the option idempotency_key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ idempotency_key: "a" }))],
+    [/append ignores the String .* \{ idempotencyKey: /, (log, name) => log.append(name, 1, slip("a"))],
+    [/append ignores the Map/, (log, name) => log.append(name, 1, slip(new Map([["idempotencyKey", "a"]])))],
+    [/appendEach ignores the option headers/, (log, name) => log.appendEach(name, [1], slip({ ...each, headers: {} }))],
+    [/transaction ignores the String/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip("a"))],
+    [/read ignores the option start; call it offset/, (log, name) => log.read(name, slip({ start: "latest" }))],
+    [/read ignores the option cursor; .*readTopic/, (log, name) => log.read(name, slip({ cursor: "a" }))],
+    [/readTopic ignores the option offset; call it from/, (log, name) => log.readTopic(name, slip({ offset: -1 }))],
+    [/readTopic ignores the option filter; call it where/, (log, name) => log.readTopic(name, slip({ filter: {} }))],
+    [/readTopic ignores the Date/, (log, name) => log.readTopic(name, slip(new Date()))],
+    [/work ignores the option where/, async (log) => log.work(await closedTopic([]), "c", () => {}, slip({ where: {} }))],
+    [/transform ignores the option retry_delay; call it retryDelayMs/, async (log) => log.transform(await closedTopic([]), "c", () => {}, slip({ retry_delay: 1 }))],
+    [/new Client ignores the option give_up_after/, () => new Client(server.url, slip({ give_up_after: 1 }))],
+    [/listTopics ignores the String/, (log) => log.listTopics(slip("a"))],
+    [/createTicket ignores the option ttl_ms/, (log, name) => log.createTicket(name, slip({ ttl_ms: 1000 }))],
+    [/createDurableTicket ignores the Number/, (log) => log.createDurableTicket("a", slip(1000)).catch(() => {})],
+    [/erase ignores the String/, (log, name) => log.erase(name, 0, [0], slip("a")).catch(() => {})],
+    [/listDeadLetters ignores the option partition/, (log, name) => log.listDeadLetters(name, "c", slip({ partition: 0 })).catch(() => {})],
+    [/dismissAllDeadLetters ignores the option offset/, (log, name) => log.dismissAllDeadLetters(name, "c", slip({ key: "a", offset: 0 })).catch(() => {})],
+  ];
+
+  for (const [pattern, call] of cases) {
+    test(pattern.source, async (t) => {
+      const [assertWarnings, name] = [watchWarnings(t), await newTopic()];
+      for (const _ of upTo(2)) await call(client(), name);
+      assertWarnings(pattern);
+    });
+  }
+
+  test("a stored record, a program's own fields and unset options are no slips", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic([1])];
+    const [record] = await all(log.read(name, { raw: true }));
+
+    for (const options of [record, { key: "a", created_at: 1 }, { cursor: undefined }, { contentType: "a/b", content_type: "a/b" }, false]) {
+      await log.send(name, "text", slip(options));
+      await log.append(name, "text", slip(options));
+      await log.transaction((tx) => tx.send(name, "text", slip(options)));
+    }
+    assertWarnings();
+  });
+
+  test("a log that sends its lines with the same slip does not loop", async (t) => {
+    const [log, name] = [client(), await newTopic()];
+    const send = (value: string) => log.send(name, value, slip({ follow: true }));
+    t.mock.method(console, "warn", () => send("warning"));
+
+    await send("record");
+    assert.deepEqual(await values(name), ["warning", "record"]);
+  });
+});
+
+describe("settings that JSON would lose", () => {
+  const [place, filter] = ["body:/tenant", { "body:/tenant": ["acme"] }];
+
+  /** The push posts nothing, because its topic stays empty. */
+  async function filteredPush() {
+    const [log, name, url] = [client(), await newTopic(), `${server.url}/healthz`];
+    await log.setPush(name, "shop", { url, filter, headers: slip({ Optional: undefined }) });
+    return { log, name };
+  }
+
+  test("a filter that would lose a condition is refused", async (t) => {
+    const assertWarnings = watchWarnings(t);
+    const { log, name } = await filteredPush();
+    const refusal = { name: "TypeError", message: /filter|body:\/tenant/ };
+
+    for (const wrong of [new Map(Object.entries(filter)), Promise.resolve(filter), () => true, { [place]: [undefined] }, { [place]: new Set(["acme"]) }]) {
+      await assert.rejects(log.setPush(name, "shop", { url: server.url, filter: slip(wrong) }), refusal);
+      await assert.rejects(log.updatePush(name, "shop", { filter: slip(wrong) }), refusal);
+    }
+    await assert.rejects(log.setPush(name, "shop", { url: server.url, filter: slip({ [place]: undefined }) }), refusal);
+    await assert.rejects(log.updatePush(name, "shop", { headers: slip(new Headers({ Tenant: "acme" })) }), /headers must be plain JSON/);
+
+    assert.deepEqual((await log.describePush(name, "shop")).filter, filter);
+    assertWarnings();
+  });
+
+  test("a change warns of an undefined place and of NaN, but not of null", async (t) => {
+    const assertWarnings = watchWarnings(t);
+    const { log, name } = await filteredPush();
+
+    await log.updatePush(name, "shop", { filter: slip({ key: undefined }), rate: Number.NaN });
+    assertWarnings(/ignores key in filter/, /rate is NaN/);
+
+    await log.updatePush(name, "shop", { filter: { [place]: null }, rate: null, timeoutMs: undefined });
+    assertWarnings();
+  });
+});
+
+describe("names, keys and numbers of another type", () => {
+  test("a name that is not set gets a warning", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1])];
+
+    await client().work(name, "undefined", () => {});
+    assertWarnings();
+
+    await client().work(name, slip(undefined), () => {});
+    await new Client(server.url, { producer: slip(null) }).place(name);
+    await assert.rejects(client().send(slip(undefined), 1), { code: "unknown-topic" });
+    assertWarnings(/name of a consumer is undefined/, /name of a producer is null/, /name of a topic is undefined/);
+  });
+
+  test("replicas with an empty member get names of their own", async () => {
+    const [name, members] = [await closedTopic([1]), new Set<string>()];
+    const recording: typeof fetch = (url, init) => {
+      if (String(url).endsWith("/claim")) members.add(JSON.parse(String(init?.body)).member.split("-")[0]);
+      return fetch(url, init);
+    };
+
+    for (const member of ["", "", null, null, "mine", "mine"]) {
+      await new Client(server.url, { fetch: recording }).work(name, "c", () => {}, { member: slip(member) });
+    }
+    assert.equal(members.size, 5, `got the members ${[...members]}, expected four random ones and "mine"`);
+  });
+
+  test("a topic's name as a number is the same topic", async () => {
+    const [name, log] = [await topic("17"), client()];
+    await log.send(name, "same");
+    await log.send(slip(17), "same");
+    assert.deepEqual(await values(name), ["same", "same"]);
+
+    await new Client(server.url, { producer: "numbers" }).send(name, 1);
+    assert.equal((await new Client(server.url, { producer: "numbers" }).place(slip(17))).nextSeq, 1);
+
+    const last = log.send(slip(17), "last");
+    await log.closeTopic(slip(17));
+    assert.equal((await last).offset, 3);
+  });
+
+  test("place refuses a partition that is no integer", async () => {
+    const [name, log] = [await newTopic(), new Client(server.url, { producer: "places" })];
+    await log.send(name, 1);
+
+    for (const partition of ["0", null, { partition: 0 }]) await assert.rejects(log.place(name, slip(partition)), /must be an integer/);
+    assert.equal((await log.place(name, 0)).nextSeq, 1);
+  });
+
+  test("a key is never turned into another text", async () => {
+    const [log, name] = [client(), await newTopic()];
+    const appendWith = (key: unknown, id: number) => log.appendEach(name, [{ id }], { idempotencyKeyFrom: "/id", key: slip(key) });
+
+    for (const [id, key] of [null, 17, Buffer.from("anna")].entries()) await appendWith(key, id);
+    assert.deepEqual((await all(log.read(name))).map(({ key }) => key), [null, "17", "anna"]);
+
+    await assert.rejects(appendWith(Uint8Array.of(1, 2), 3), /key must be a string/);
+    await assert.rejects(all(log.readTopic(name, { key: slip(null) })), /key must be a string/);
+    await assert.rejects(all(log.read(name, { contains: slip(null) })), /contains must be a string/);
+    await assert.rejects(log.listDeadLetters(name, "c", { key: slip({}) }), /key must be a string/);
+  });
+
+  test("headers that are no pairs are refused", async () => {
+    const [log, name] = [client(), await newTopic()];
+    for (const headers of [["trace", "abc"], [{ name: "trace", value: "abc" }]]) {
+      await assert.rejects(log.append(name, 1, { headers: slip(headers) }), /headers must be an object/);
+    }
+    assert.deepEqual(await values(name), []);
+  });
+
+  for (const [option, value] of [["retryDelayMs", Number.NaN], ["leaseMs", null], ["leaseMs", Number.NaN], ["maxRecords", Number.NaN]] as const) {
+    test(`a worker with ${option}: ${value} uses the default`, async (t) => {
+      const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1, 2])];
+      let calls = 0;
+
+      await client().work(name, "c", () => assert.ok(calls++ > 0), { ...stoppable(), [option]: value });
+
+      assert.equal(calls, 3);
+      assertWarnings(new RegExp(`${option} is ${value}, so its default applies`));
+    });
+  }
+
+  test("a client with giveUpAfter: NaN gets a warning", (t) => {
+    const assertWarnings = watchWarnings(t);
+    for (const giveUpAfter of [0, Infinity, Number.NaN]) new Client(server.url, { giveUpAfter });
+    assertWarnings(/giveUpAfter is NaN/);
+  });
+
+  test("a worker that could handle no record is refused", async () => {
+    const name = await closedTopic([1]);
+    for (const maxRecords of [0, -1]) {
+      await assert.rejects(client().work(name, "c", () => {}, { ...stoppable(), concurrency: 4, maxRecords }), /maxRecords must be at least 1/);
+    }
+    await assert.rejects(client().work(name, "c", slip(undefined), stoppable()), /handler must be a function/);
+  });
+});
+
+describe("what a handler returns", () => {
+  type Handler = (record: StoredRecord, tx: Transaction) => unknown;
+  const unsent = /without sending anything.*tx\.send/;
+  const skipped = new Set<unknown>();
+  let count = 1;
+
+  const cases: [kind: "work" | "transform", what: string, Handler, ...warnings: RegExp[]][] = [
+    ["work", "an error", () => new Error("declined"), /returned an error.*throw it/],
+    ["transform", "an error", () => new Error("declined"), /returned an error/],
+    ["work", "a list of promises", () => [Promise.resolve()], /list of promises.*Promise\.all/],
+    ["transform", "an object", ({ value }, _tx) => ({ value }), unsent],
+    ["transform", "a list of texts", async ({ value }, _tx) => [`${value}`], unsent],
+    ["transform", "a number, without taking tx", ({ value }) => Number(value) * 2, unsent],
+    ["work", "an object", ({ value }) => ({ value })],
+    ["transform", "false for a skipped record", ({ value }, tx) => value === 2 && tx.send("out", value)],
+    ["transform", "a count of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : count++)],
+    ["transform", "a set of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : skipped.add(value))],
+    ["transform", "a list of no results", ({ value }, tx) => Promise.all([value].map(async (n) => n === 2 && tx.send("out", n)))],
+    ["transform", "an object after an earlier send", ({ value }, tx) => (value === 1 ? tx.send("out", value) : { value })],
+  ];
+
+  for (const [n, [kind, what, handler, ...warnings]] of cases.entries()) {
+    test(`${kind} ${warnings.length > 0 ? "warns of" : "accepts"} ${what}`, async (t) => {
+      const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1, 2])];
+      await topic("out");
+      await client()[kind](name, `c${n}`, slip(handler), stoppable());
+      assertWarnings(...warnings);
+    });
+  }
+
+  test("a transaction warns of an error, and of a function that ignores tx", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+
+    await log.transaction((_tx) => ({ isStoredAlready: true }));
+    assertWarnings();
+
+    await log.transaction(() => new Error("declined"));
+    await log.transaction(() => log.send(name, 1));
+    assertWarnings(/transaction's function has returned an error/, unsent);
+  });
+});
+
+describe("a reader that is used again", () => {
+  test("loops that share a reader, come after its end, or are cancelled from outside get no warning", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await newTopic(upTo(9))];
+    const shared = client().readTopic(name);
+    const shares = await Promise.all(upTo(3).map(() => all(shared)));
+    await shared.return();
+    assert.deepEqual([shares.flat().length, await all(shared)], [9, []]);
+
+    const follower = client().read(name, { follow: true });
+    for await (const _ of follower) await follower.return();
+    assertWarnings();
+  });
+
+  for (const [method, advice] of [["read", /with the offset/], ["readTopic", /with the cursor/]] as const) {
+    test(`${method} warns after a break and after an error`, async (t) => {
+      const assertWarnings = watchWarnings(t);
+      const left = client()[method](await newTopic([1, 2]));
+      for await (const _ of left) break;
+      const failed = client()[method]("missing");
+      await assert.rejects(all(failed), { code: "unknown-topic" });
+      assertWarnings();
+
+      await all(left);
+      await all(failed);
+      assertWarnings(new RegExp(`left early.*${advice.source}`), /after an error/);
+    });
+  }
+});
+
+test("a transaction refuses a record after its function has returned, and stores nothing if a record is refused", async () => {
+  const [log, name] = [client(), await newTopic()];
+  let kept: Transaction | undefined;
+  await log.transaction((tx) => {
+    kept = tx;
+  });
+  assert.throws(() => kept?.send(name, 1), /the transaction has ended/);
+
+  await assert.rejects(log.transaction((tx) => [tx.send(name, 1), tx.send(name, Number.NaN)]), /NaN cannot be JSON/);
+  await assert.rejects(log.transaction((tx) => [tx.send(name, 1), tx.send("misspelt", 2)]), { code: "unknown-topic" });
+  assert.deepEqual(await values(name), []);
+});
+
+test("a worker's log shows why the server has refused its commit", async (t) => {
+  const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1])];
+  const refusal = { code: "consumer-fenced", detail: "the server's explanation", outcome: "not-applied", retryable: false };
+
+  for (const concurrency of [1, 4]) {
+    let commits = 0;
+    const refusingOnce: typeof fetch = async (url, init) =>
+      init?.method === "PUT" && commits++ === 0 ? Response.json(refusal, { status: 409 }) : fetch(url, init);
+    await new Client(server.url, { fetch: refusingOnce }).work(name, `c${concurrency}`, () => {}, { ...stoppable(), concurrency });
+    assertWarnings(/a commit was not confirmed.*the server's explanation/);
+  }
+});
