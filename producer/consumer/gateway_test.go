@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 )
@@ -202,40 +202,28 @@ func TestLargeResultsOnAGateway(t *testing.T) {
 	}
 }
 
-// A worker that took the gateway's commits for slow would claim much of the burst, and leave the others idle.
-func TestConcurrentWorkersShareABurstOnAGateway(t *testing.T) {
-	const workers, concurrency, jobsPerPartition, jobTakes = 4, 8, 64, 300 * time.Millisecond
-	withVirtual(t, workers, func(t *testing.T, v *virtualServer) {
+// The next records may be long jobs. A worker that took the gateway's commits for slow would claim the whole burst, and
+// leave the other programs idle.
+func TestIdleConcurrentWorkerClaimsOnePartitionOfAGateway(t *testing.T) {
+	const partitions = 4
+	withVirtual(t, partitions, func(t *testing.T, v *virtualServer) {
 		v.imitateGateway(2 * time.Millisecond)
-		var isBurst atomic.Bool
-		var finished atomic.Int64
-		for range workers {
-			w := v.start(consumer.Consumer{Concurrency: concurrency}, func(context.Context, producer.Stored) error {
-				if isBurst.Load() {
-					time.Sleep(jobTakes)
-					finished.Add(1)
-				}
-				return nil
-			})
-			defer func() { _ = w.stop() }()
-		}
+		var isLatestClaimWide atomic.Bool
+		v.interceptClaims(func(q openapi.ClaimRequest, send func() (*http.Response, error)) (*http.Response, error) {
+			isLatestClaimWide.Store(asksForSeveral(q))
+			return send()
+		})
 
-		// The workers learn that their handler is quick, and then become idle.
-		for n := range 400 {
-			v.send(n%workers, strconv.Itoa(n))
-			time.Sleep(5 * time.Millisecond)
+		w := v.start(consumer.Consumer{Concurrency: 8}, sleepingHandler(0))
+		for range 100 {
+			v.burst(partitions)
+			time.Sleep(20 * time.Millisecond)
 		}
-		time.Sleep(7 * time.Second)
+		time.Sleep(30 * time.Second)
 
-		isBurst.Store(true)
-		for partition := range workers {
-			v.send(partition, keys(jobsPerPartition, jobsPerPartition)...)
+		if isLatestClaimWide.Load() {
+			t.Error("the idle worker asks for several partitions, want one")
 		}
-
-		const shortestTime = jobsPerPartition / concurrency * jobTakes
-		time.Sleep(shortestTime + jobTakes)
-		if got, want := finished.Load(), int64(workers*jobsPerPartition); got != want {
-			t.Errorf("after %v, %d jobs are finished, want all %d", shortestTime+jobTakes, got, want)
-		}
+		_ = w.stop()
 	})
 }
