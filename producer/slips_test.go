@@ -94,6 +94,23 @@ func TestIgnoredErrorOfTxSendIsWarnedOfOnceForEachCause(t *testing.T) {
 	})
 }
 
+func TestRecordThatIsSentAgainIsNotWarnedOf(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := logtest.Capture(t)
+		p := w.producer()
+		defer closeProducer(t, p)
+
+		noError(t, p.Transact(t.Context(), func(tx *producer.Tx) error {
+			record := producer.Record{Topic: "new", Value: []byte("v")}
+			wantErrorContaining(t, tx.Send(record), producer.CodeUnknownTopic)
+
+			w.createTopic("new")
+			return tx.Send(record)
+		}))
+		log.Want()
+	})
+}
+
 func TestPartitionerWithASignedHashIsWarnedOfOnce(t *testing.T) {
 	for result, wantWarnings := range map[int][]string{0: nil, -1: nil, -2: {"use an unsigned hash"}} {
 		for name, write := range map[string]writeFunc{"Send": writeBySend, "Append": writeByAppend, "Tx": writeByTransact} {

@@ -17,8 +17,8 @@ type Tx struct {
 	state       txState
 	records     []partitionedRecord
 	commits     []openapi.TransactionCommit
-	failedSends map[Code]failedSend // the first failure of Send with each code
-	lookupErr   error               // why Send last failed to choose a partition for a valid topic name
+	failedSends map[recordContents]*Error // the records that Send has refused, and has not accepted since
+	lookupErr   error                     // why Send last failed to choose a partition for a valid topic name
 }
 
 // A txState says whether a transaction's function has returned, and how.
@@ -36,9 +36,11 @@ type partitionedRecord struct {
 	payloadBytes int
 }
 
-type failedSend struct {
-	topic string
-	err   *Error
+// recordContents recognises a record that is sent again, for example after its topic has been created.
+type recordContents struct{ topic, key, value string }
+
+func contentsOf(r *Record) recordContents {
+	return recordContents{r.Topic, string(r.Key), string(r.Value)}
 }
 
 // Send adds a record to the transaction. It fails if the record is invalid, if the transaction's function has already
@@ -54,10 +56,14 @@ func (tx *Tx) Send(r Record) error {
 	record, isLookupFailure, err := tx.prepareRecord(&r)
 	isOpen := tx.updateIfOpen("tx.Send", func() {
 		if err != nil {
-			tx.noteFailedSend(r.Topic, err, isLookupFailure)
+			tx.noteFailedSend(&r, err, isLookupFailure)
 			return
 		}
+
 		tx.records = append(tx.records, record)
+		if len(tx.failedSends) > 0 {
+			delete(tx.failedSends, contentsOf(&r))
+		}
 	})
 
 	if !isOpen {
@@ -87,17 +93,15 @@ func (tx *Tx) prepareRecord(r *Record) (_ partitionedRecord, isLookupFailure boo
 }
 
 // noteFailedSend remembers why Send has failed. The caller must hold tx.mu.
-func (tx *Tx) noteFailedSend(topic string, err *Error, isLookupFailure bool) {
+func (tx *Tx) noteFailedSend(r *Record, err *Error, isLookupFailure bool) {
 	if isLookupFailure {
 		tx.lookupErr = err
 	}
 
 	if tx.failedSends == nil {
-		tx.failedSends = map[Code]failedSend{}
+		tx.failedSends = map[recordContents]*Error{}
 	}
-	if _, isKnown := tx.failedSends[err.Code]; !isKnown {
-		tx.failedSends[err.Code] = failedSend{topic, err}
-	}
+	tx.failedSends[contentsOf(r)] = err
 }
 
 // Commit adds a consumer's position to the transaction; it does not commit the transaction itself. Package
@@ -139,8 +143,8 @@ func (tx *Tx) fill(f func(*Tx) error) error {
 	if err != nil {
 		return err
 	}
-	for _, failed := range tx.failedSends {
-		tx.p.client.slips.sendErrorIgnored(failed.topic, failed.err)
+	for record, sendErr := range tx.failedSends {
+		tx.p.client.slips.sendErrorIgnored(record.topic, sendErr)
 	}
 	return nil
 }
