@@ -92,3 +92,21 @@ func TestWarningsDoNotDeadlockALogThatWaitsForTheProducer(t *testing.T) {
 		})
 	}
 }
+
+// The program exits after Close, which has the only warning about its failed records.
+func TestCloseWaitsForASlowLog(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		w.setFaults(func(request) fault { return fault{delay: time.Second} })
+		log := &waitingLog{Handler: slog.DiscardHandler, producer: w.producer(), lock: make(chan struct{}, 1)}
+		defer closeProducer(t, log.producer)
+
+		p := w.producer(producer.WithLogger(slog.New(log)))
+		p.Send(t.Context(), recTo(-1, "invalid"))
+		closeProducer(t, p)
+
+		if got := slices.Concat(w.log(0), w.log(1), w.log(2)); len(got) != 1 || !strings.Contains(got[0], "have failed") {
+			t.Errorf("after Close, the log has stored %q, want the warning about the failed record", got)
+		}
+	})
+}

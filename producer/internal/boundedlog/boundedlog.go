@@ -9,34 +9,69 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 )
 
-// maxWait is far longer than a log needs for a line, and short enough not to make a record time out.
-const maxWait = 250 * time.Millisecond
+const (
+	// maxLineWait is far longer than most logs need for a line, and short enough not to make a record time out.
+	maxLineWait = 250 * time.Millisecond
+	// maxFlushWait is enough for a remote log. It is used up only if the caller of Flush holds the log's lock.
+	maxFlushWait = 10 * time.Second
+)
 
-// New returns a logger that writes to log, or to [slog.Default] if log is nil. If a line takes longer than maxWait, the
-// call returns, and the line is written later.
-func New(log *slog.Logger) *slog.Logger {
-	return slog.New(handler{cmp.Or(log, slog.Default()).Handler()})
+// A Writer writes each line in a goroutine of its own. The zero value is ready to use, and safe for concurrent use.
+type Writer struct {
+	allWritten atomic.Pointer[chan struct{}] // closed when the newest line and all earlier ones are written
 }
 
-type handler struct{ slog.Handler }
+// Logger returns a logger that writes to log, or to [slog.Default] if log is nil. If a line takes longer than
+// maxLineWait, the call returns, and the line is written later.
+func (w *Writer) Logger(log *slog.Logger) *slog.Logger {
+	return slog.New(handler{cmp.Or(log, slog.Default()).Handler(), w})
+}
+
+// Flush waits for the lines that are still being written, so that a slow log gets them before the program exits.
+func (w *Writer) Flush() {
+	allWritten := w.allWritten.Load()
+	if allWritten == nil {
+		return
+	}
+
+	select {
+	case <-*allWritten:
+	case <-time.After(maxFlushWait):
+	}
+}
+
+type handler struct {
+	slog.Handler
+	writer *Writer
+}
 
 func (h handler) Handle(ctx context.Context, line slog.Record) error {
-	written := make(chan error, 1)
-	go func() { written <- h.Handler.Handle(ctx, line.Clone()) }()
+	written, allWritten := make(chan error, 1), make(chan struct{})
+	earlierWritten := h.writer.allWritten.Swap(&allWritten)
+	go func() {
+		defer close(allWritten)
+		written <- h.Handler.Handle(ctx, line.Clone())
+		if earlierWritten != nil {
+			<-*earlierWritten
+		}
+	}()
 
 	select {
 	case err := <-written:
 		return err
-	case <-time.After(maxWait):
+	case <-time.After(maxLineWait):
 		return nil
 	}
 }
 
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs)}
+	return handler{h.Handler.WithAttrs(attrs), h.writer}
 }
 
-func (h handler) WithGroup(name string) slog.Handler { return handler{h.Handler.WithGroup(name)} }
+func (h handler) WithGroup(name string) slog.Handler {
+	return handler{h.Handler.WithGroup(name), h.writer}
+}
