@@ -129,24 +129,28 @@ func TestConsumeFromACursorLearnsTheEndAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	_, cursor := g.download("/topics/t/export.csv")
-	g.appendRecords("t", 0, textRecord("a"))
 
-	var requests atomic.Int64
-	proxy := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
-		if requests.Add(1) <= 4 {
-			w.WriteHeader(http.StatusBadGateway)
-			return true
-		}
-		if r.URL.Path == "/topics/t/records" {
-			g.appendRecords("t", 0, textRecord("late"))
-		}
-		return false
-	})
+	for _, failedRequests := range []int64{1, 4} {
+		_, cursor := g.download("/topics/t/export.csv")
+		g.appendRecords("t", 0, textRecord("a"))
 
-	var printed, said strings.Builder
-	code := runCommand(t.Context(), []string{"consume", "t", "--cursor", cursor, "--url", proxy}, nil, &printed, &said)
-	if code != exitOK || printed.String() != "a\n" || strings.Contains(said.String(), unknownEndWarning) {
-		t.Errorf("got exit code %d, %q and the messages %q; want 0, only the first record and no warning", code, &printed, &said)
+		var requests atomic.Int64
+		proxy := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
+			if requests.Add(1) <= failedRequests {
+				w.WriteHeader(http.StatusBadGateway)
+				return true
+			}
+			if r.URL.Query().Get("limit") == "10000" {
+				g.appendRecords("t", 0, textRecord("late"))
+			}
+			return false
+		})
+
+		var printed, said strings.Builder
+		code := runCommand(t.Context(), []string{"consume", "t", "--cursor", cursor, "--url", proxy}, nil, &printed, &said)
+		if code != exitOK || printed.String() != "a\n" || strings.Contains(said.String(), unknownEndWarning) {
+			t.Errorf("after %d failed requests, got exit code %d, %q and the messages %q; "+
+				"want 0, only the first record and no warning", failedRequests, code, &printed, &said)
+		}
 	}
 }
