@@ -32,7 +32,7 @@ func withExpiryObserver(inner store.Engine, observer *Engine) store.Engine {
 func (e *expiryObserver) Unwrap() store.Engine { return e.Engine }
 
 // ExpireProducer implements [store.Expiry]. For a producer without state it fails, as that interface promises, but with
-// a gapEndedError if it has ended the alarm of a gap.
+// an alarmEndedError if it has ended the alarm of a gap.
 func (e *expiryObserver) ExpireProducer(ctx context.Context, p store.Partition, id int64) error {
 	err := e.expiry.ExpireProducer(ctx, p, id)
 	missing, ok := errors.AsType[*store.Error](err)
@@ -50,16 +50,16 @@ func (e *expiryObserver) ExpireProducer(ctx context.Context, p store.Partition, 
 	}
 
 	e.observer.saveGaps(ctx)
-	return gapEndedError{err}
+	return alarmEndedError{err}
 }
 
-// A gapEndedError is the error for a producer that had no state to expire, but whose gap no longer raises an alarm.
-type gapEndedError struct{ error }
+// An alarmEndedError is the error for a producer that had no state to expire, but whose gap no longer raises an alarm.
+type alarmEndedError struct{ error }
 
-func (e gapEndedError) Unwrap() error { return e.error }
+func (e alarmEndedError) Unwrap() error { return e.error }
 
-// HasEndedGap marks the error for package server, which reports it as a success.
-func (gapEndedError) HasEndedGap() {}
+// HasEndedAlarm marks the error for package server, which reports it as a success.
+func (alarmEndedError) HasEndedAlarm() {}
 
 // abandonGapsAfterEpoch marks a producer's gaps in later epochs as abandoned, and reports whether that has changed any.
 func (e *Engine) abandonGapsAfterEpoch(k producerKey, epoch int64) (hasChanged bool) {
