@@ -94,6 +94,22 @@ for (const [n, { earlier, sent, want }] of [
   });
 }
 
+test("the halves of a batch that may be stored keep their numbers when the clock jumps", async (t) => {
+  const [name, now] = [await topic("lowered-and-suspended"), Date.now];
+  let attempts = 0;
+  const log = through(async (pass) => {
+    if (attempts++ > 0) return tooLarge();
+    await pass();
+    await expireProducers(server.url, name, 0);
+    t.mock.method(Date, "now", () => now() + 3_600_000); // the client takes that for a restore, and wants a new id
+    return reset();
+  });
+
+  await Promise.allSettled([1, huge, 2].map((value) => log.send(name, value)));
+
+  assert.deepEqual((await values(name)).map((value) => (value === huge ? "huge" : value)), [1, "huge", 2]);
+});
+
 test("uploads share a thin line without timing each other out, and fill a wide one", async (t) => {
   const clock = stopClock(t);
   async function mostUnderWay(name: string, bytesPerMs: number): Promise<number> {
