@@ -4,7 +4,7 @@ import { checkOptions } from "./options.js";
 import { recordsPath, startText } from "./reader.js";
 import { path } from "./server.js";
 import { checkFilter, stringifySettings } from "./settings.js";
-import { nameOf, refuseNonText } from "./slips.js";
+import { nameOf, warnOfNonText } from "./slips.js";
 import { sendableKey } from "./transaction.js";
 const maxPushTimeoutMs = 300_000;
 /** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
@@ -135,7 +135,7 @@ export class Admin {
     async listDeadLetters(topic, consumer, options = {}) {
         checkOptions("listDeadLetters", options);
         const { key } = options;
-        refuseNonText("key", key);
+        warnOfNonText("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */

@@ -35,14 +35,14 @@ for (const option of Object.values(optionsByMethod).flatMap((options) => [...opt
             meanings.set(spelling, group);
     }
 }
-/** Objects that are an option's value at best. */
+/** Objects that may be the value of an option, but never hold options. */
 const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSignal", "Headers", "Uint8Array"]);
 /**
- * Warns of options that a method would ignore. Fields that mean nothing to any method pass, because a program may use an
- * object of its own as the options. So does a falsy value, as in `isKeyed && { key }`.
+ * Warns of options that a method would ignore. A falsy value passes, as in `isKeyed && { key }`. `next` is the argument after
+ * the options: Array.map and forEach pass an index and then their array.
  */
-export function checkOptions(method, options) {
-    if (!options)
+export function checkOptions(method, options, next) {
+    if (!options || Array.isArray(next))
         return;
     const accepted = optionsByMethod[method];
     if (typeof options !== "object" || (options.constructor !== Object && valueKinds.has(kindOf(options)))) {
@@ -58,12 +58,17 @@ export function checkOptions(method, options) {
         if (isFieldOfStoredRecord)
             continue;
         const right = meant.find((option) => accepted.has(option));
-        if (!right)
+        if (right) {
+            if (given[right] === undefined)
+                warnOnce(`${method} ignores the option ${name}; call it ${right}`);
+        }
+        else if (holdsOnlyOptions(given) || meant.includes("idempotencyKey")) {
             warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
-        else if (given[right] === undefined)
-            warnOnce(`${method} ignores the option ${name}; call it ${right}`);
+        }
     }
 }
+/** Any other object, such as a record or a program's configuration, also has other uses, so a method need not take all of it. */
+const holdsOnlyOptions = (given) => Object.keys(given).every((name) => meanings.has(name));
 function adviseOtherMethods(options) {
     const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));
     return `remove it, or use a method that takes it: ${methods.map(([method]) => method).join(", ")}`;

@@ -8,7 +8,7 @@ import { copyOptions } from "./options.js";
 import { decode } from "./record.js";
 import { copyWhere, searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
-import { refuseNonText } from "./slips.js";
+import { warnOfNonText } from "./slips.js";
 /** It is below the idle limits that proxies commonly have. */
 export const longPollMs = 20_000;
 export const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
@@ -133,7 +133,7 @@ export function readTopic(server, topic, given) {
             bookmarks.delete(partition);
     }
     async function* records() {
-        refuseNonText("key", key);
+        warnOfNonText("key", key);
         const url = `${recordsPath(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent(startText(from))}`;
         for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {

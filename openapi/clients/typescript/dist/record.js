@@ -1,6 +1,7 @@
 // Records and their encoding.
 import { invalid } from "./errors.js";
 import { copyParsed, parse, stringify } from "./json.js";
+import { warnOnce } from "./slips.js";
 export const jsonType = "application/json";
 export function encode(topic, value, options) {
     const { partition, headers, timestamp, contentType } = options;
@@ -30,11 +31,12 @@ export function encode(topic, value, options) {
     });
     return { topic, partition, key, json: `{${valueMember(value)}${rest === "{}" ? "" : ","}${rest.slice(1)}` };
 }
-/** A string in place of a pair would be stored as a header made of its first two characters. */
 function headerOf(pair) {
-    if (typeof pair !== "object" || !(Symbol.iterator in Object(pair))) {
-        throw invalid('headers must be an object, such as { trace: "abc" }, or a list of pairs, such as [["trace", "abc"]]');
-    }
+    const rule = 'headers must be an object, such as { trace: "abc" }, or a list of pairs, such as [["trace", "abc"]]';
+    if (typeof pair === "string")
+        warnOnce(`a string in place of a header's pair is cut to its first two characters; ${rule}`);
+    else if (!(Symbol.iterator in Object(pair)))
+        throw invalid(rule);
     const [name, value] = pair;
     return { name, value };
 }

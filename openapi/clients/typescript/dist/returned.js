@@ -13,15 +13,37 @@ export function checkReturned(returned, subject) {
         warnOnce(`${subject} has returned a list of promises, which counts as a success before they end; return Promise.all of the list`);
     }
 }
+/** How many results a handler that takes the transaction may return before it gets a warning. */
+const maxUnsentResults = 100;
 /**
- * Warns if a function that has sent nothing returns what seems to be its result. One that takes the transaction may skip a
- * record on purpose, and return something by chance, as in `isValid && tx.send(…)` or `return skipped++`.
+ * Warns of a transform that returns its results, and never sends any. A handler that takes the transaction may only be skipping
+ * its first records, and return something by chance, as in `isOrder ? tx.send(…) : (customers[key] = value)`. Its warning
+ * therefore waits for many such records, or for the end of the transform.
  */
-export function warnOfUnsentResult(returned, subject, takesTransaction) {
-    if (!isResult(returned, takesTransaction))
-        return;
-    warnOnce(`${subject} has returned a value without sending anything, and that value is not stored; pass it to tx.send(topic, value)`);
+export class UnsentResults {
+    #subject;
+    #takesTransaction;
+    #hasSent = false;
+    #count = 0;
+    constructor(subject, takesTransaction) {
+        this.#subject = subject;
+        this.#takesTransaction = takesTransaction;
+    }
+    noteCall(sentRecords, returned) {
+        this.#hasSent ||= sentRecords > 0;
+        if (this.#hasSent || !isResult(returned, this.#takesTransaction))
+            return;
+        this.#count++;
+        if (!this.#takesTransaction || this.#count === maxUnsentResults)
+            this.warnIfAny();
+    }
+    warnIfAny() {
+        if (this.#hasSent || this.#count === 0)
+            return;
+        warnOnce(`${this.#subject} has returned a value without sending anything, and that value is not stored; pass it to tx.send(topic, value)`);
+    }
 }
+/** With the transaction at hand, a number or an instance of a class is more likely to come from `skipped++` or `seen.add(key)`. */
 function isResult(returned, takesTransaction) {
     return [returned].flat(2).some((value) => {
         if (value === undefined || value === null || typeof value === "boolean" || value instanceof Error)

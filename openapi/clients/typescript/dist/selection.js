@@ -1,10 +1,10 @@
 // The conditions that select the records of a read.
 import { invalid } from "./errors.js";
-import { refuseNonText } from "./slips.js";
+import { warnOfNonText } from "./slips.js";
 /** Returns the query parameters of the conditions that are given, each with & in front. */
 export function searchQuery({ where = [], contains }) {
     const query = new URLSearchParams(conditions(where).map((condition) => ["where", condition]));
-    refuseNonText("contains", contains);
+    warnOfNonText("contains", contains);
     if (contains !== undefined)
         query.set("contains", contains);
     return String(query) && `&${query}`;

@@ -2,32 +2,37 @@
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 import { invalid } from "./errors.js";
 import { kindOf, warnOnce } from "./slips.js";
-/** Like JSON.stringify, but it throws for what would become {}, such as a Map, and warns of NaN, which becomes null. */
+/** Like JSON.stringify, but it warns of what becomes {}, such as a Map, and of NaN, which becomes null. */
 export function stringifySettings(settings) {
     return JSON.stringify(settings, (name, value) => {
-        if (isOpaque(value))
-            throw invalid(`${name || "the settings"} must be plain JSON, not a ${kindOf(value)}; convert it first`);
+        if (losesContent(value))
+            warnOnce(`the ${kindOf(value)} in ${name || "place of the settings"} is sent as {}; pass a plain object or an array`);
         if (Number.isNaN(value))
             warnOnce(`the setting ${name} is NaN, so it is sent as null, which stands for its default; pass a number`);
         return value;
     });
 }
-function isOpaque(value) {
+/** Tells whether an object keeps its content elsewhere than in its fields. */
+function losesContent(value) {
     if (typeof value !== "object" || value === null || ["Array", "String", "Number", "Boolean"].includes(kindOf(value)))
+        return false;
+    if ("toJSON" in value)
         return false;
     return Symbol.iterator in value || (kindOf(value) !== "Object" && Object.keys(value).length === 0);
 }
 /** Throws if JSON would lose a condition of a push's filter. In a change, an undefined place may be meant to stay as it is. */
 export function checkFilter(filter, { isChange }) {
-    if (typeof filter === "function")
-        throw invalid('filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a function');
+    if (typeof filter === "function" || losesContent(filter)) {
+        throw invalid(`filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a ${kindOf(filter)}`);
+    }
     for (const [place, texts] of Object.entries(filter ?? {})) {
         if (texts === undefined && isChange) {
             warnOnce(`updatePush ignores ${place} in filter, because it is undefined; pass a list of strings, or null to remove the condition`);
             continue;
         }
         const hasMissingText = Array.isArray(texts) && texts.some((text) => text === undefined || text === null);
-        if (texts === undefined || typeof texts === "function" || hasMissingText)
+        const isLost = texts === undefined || typeof texts === "function" || losesContent(texts);
+        if (isLost || hasMissingText)
             throw invalid(`filter needs a list of one or more strings for ${place}`);
     }
 }

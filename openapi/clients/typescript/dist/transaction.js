@@ -7,17 +7,17 @@ import { checkOptions } from "./options.js";
 import { encode, partitionOf, route } from "./record.js";
 import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
-import { refuseNonText } from "./slips.js";
+import { warnOfNonText } from "./slips.js";
 /** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
 export async function collect(fill, subject) {
     const records = [];
     let open = true;
     try {
         const returned = await fill({
-            send(topic, value, options = {}) {
+            send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                checkOptions("tx.send", options);
+                checkOptions("tx.send", options, next);
                 records.push(encode(topic, value, options));
             },
         });
@@ -72,7 +72,7 @@ export class Writer {
             throw invalid("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
         const key = options.key ?? undefined; // a stored record without a key has null
-        refuseNonText("key", key);
+        warnOfNonText("key", key);
         if (key !== undefined)
             query.set("key", key);
         if (options.partition !== undefined)

@@ -19,9 +19,9 @@ const maxConcurrency = 256;
 export async function runWorkers(target, handle, options) {
     const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
     const [topic, consumer] = [nameOf("topic", target.topic), nameOf("consumer", target.consumer)];
-    const leaseMs = numberOption("leaseMs", options.leaseMs) ?? 30_000;
-    const retryDelayMs = numberOption("retryDelayMs", options.retryDelayMs) ?? 1_000;
-    const maxRecords = numberOption("maxRecords", options.maxRecords ?? undefined) ?? 1_000;
+    const leaseMs = numberOption("leaseMs", options.leaseMs ?? undefined, 30_000);
+    const retryDelayMs = numberOption("retryDelayMs", options.retryDelayMs, 1_000); // null counts as 0
+    const maxRecords = numberOption("maxRecords", options.maxRecords ?? undefined, 1_000);
     // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
     const isNamed = (options.member ?? "") !== "";
     const member = isNamed ? options.member : randomName();

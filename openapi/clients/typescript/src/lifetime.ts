@@ -31,7 +31,7 @@ export class ReaderLifetime {
       }
     } catch (error) {
       if (error === cancelled) return;
-      this.#state = "failed";
+      this.#state = this.signal.aborted ? "cancelled" : "failed";
       throw error;
     } finally {
       if (this.#state === "open") this.#state = "cancelled";
@@ -42,8 +42,8 @@ export class ReaderLifetime {
    * Makes a generator's `return` cancel the reader. Its own would queue behind the wait for the next record, so a follower
    * that a stream has cancelled would keep its connection until a record comes.
    *
-   * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` does
-   * not, because that is how a running loop learns that another part of the program has cancelled it.
+   * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` or
+   * an abort does not, because that is how a running loop learns that another part of the program has cancelled it.
    */
   watch<T>(records: AsyncGenerator<T, void, undefined>): AsyncGenerator<T, void, undefined> {
     const [next, finish] = [records.next.bind(records), records.return.bind(records)];

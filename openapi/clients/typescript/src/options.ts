@@ -38,15 +38,15 @@ for (const option of Object.values(optionsByMethod).flatMap((options) => [...opt
   }
 }
 
-/** Objects that are an option's value at best. */
+/** Objects that may be the value of an option, but never hold options. */
 const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSignal", "Headers", "Uint8Array"]);
 
 /**
- * Warns of options that a method would ignore. Fields that mean nothing to any method pass, because a program may use an
- * object of its own as the options. So does a falsy value, as in `isKeyed && { key }`.
+ * Warns of options that a method would ignore. A falsy value passes, as in `isKeyed && { key }`. `next` is the argument after
+ * the options: Array.map and forEach pass an index and then their array.
  */
-export function checkOptions(method: keyof typeof optionsByMethod, options: unknown): void {
-  if (!options) return;
+export function checkOptions(method: keyof typeof optionsByMethod, options: unknown, next?: unknown): void {
+  if (!options || Array.isArray(next)) return;
 
   const accepted = optionsByMethod[method];
   if (typeof options !== "object" || (options.constructor !== Object && valueKinds.has(kindOf(options)))) {
@@ -63,10 +63,16 @@ export function checkOptions(method: keyof typeof optionsByMethod, options: unkn
     if (isFieldOfStoredRecord) continue;
 
     const right = meant.find((option) => accepted.has(option));
-    if (!right) warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
-    else if (given[right] === undefined) warnOnce(`${method} ignores the option ${name}; call it ${right}`);
+    if (right) {
+      if (given[right] === undefined) warnOnce(`${method} ignores the option ${name}; call it ${right}`);
+    } else if (holdsOnlyOptions(given) || meant.includes("idempotencyKey")) {
+      warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
+    }
   }
 }
+
+/** Any other object, such as a record or a program's configuration, also has other uses, so a method need not take all of it. */
+const holdsOnlyOptions = (given: object): boolean => Object.keys(given).every((name) => meanings.has(name));
 
 function adviseOtherMethods(options: string[]): string {
   const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));

@@ -1,6 +1,6 @@
 // The conditions that select the records of a read.
 import { invalid } from "./errors.js";
-import { refuseNonText } from "./slips.js";
+import { warnOfNonText } from "./slips.js";
 
 /** The texts that each place may have, or conditions of the form "PLACE=TEXT". */
 export type Where = Record<string, string | readonly string[]> | readonly string[] | string;
@@ -18,7 +18,7 @@ export interface SearchOptions {
 /** Returns the query parameters of the conditions that are given, each with & in front. */
 export function searchQuery({ where = [], contains }: SearchOptions): string {
   const query = new URLSearchParams(conditions(where).map((condition) => ["where", condition]));
-  refuseNonText("contains", contains);
+  warnOfNonText("contains", contains);
   if (contains !== undefined) query.set("contains", contains);
   return String(query) && `&${query}`;
 }

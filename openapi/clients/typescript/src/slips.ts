@@ -1,6 +1,5 @@
 // Guards against a programmer's slips, which no compiler catches in JavaScript. What can never have worked is refused.
 // Anything else gets one warning, because a running program may depend on it.
-import { invalid } from "./errors.js";
 
 const warnings = new Set<string>();
 
@@ -28,19 +27,21 @@ export function nameOf(kind: string, name: unknown): string {
   return String(name);
 }
 
-/** Returns an option's number, or undefined for its default. With NaN or null, a worker or a retry could wait forever. */
-export function numberOption(option: string, given: unknown): number | undefined {
-  if (given === undefined) return undefined;
-  if (given !== null && !Number.isNaN(Number(given))) return Number(given);
+/** Returns an option's number, or `fallback` if it has none. With NaN, a worker could wait forever. */
+export function numberOption(option: string, given: unknown, fallback: number): number {
+  if (given === undefined) return fallback;
+  if (!Number.isNaN(Number(given))) return Number(given);
 
-  warnOnce(`${option} is ${given}, so its default applies; pass a number`);
-  return undefined;
+  warnOnce(`${option} is ${given}, so the client uses ${fallback}; pass a number`);
+  return fallback;
 }
 
-/** Throws for a value that a URL would turn into another text, such as "null", "1,2,3" or "[object Object]". */
-export function refuseNonText(option: string, given: unknown): void {
+/** Warns of a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+export function warnOfNonText(option: string, given: unknown): void {
   const hasNoText = given === null || given?.toString === Uint8Array.prototype.toString || given?.toString === Object.prototype.toString;
-  if (hasNoText && !Array.isArray(given)) throw invalid(`${option} must be a string or undefined, not ${given === null ? given : kindOf(given)}`);
+  if (!hasNoText || Array.isArray(given)) return;
+
+  warnOnce(`the option ${option} is no string (${kindOf(given)}), so it is sent as a text such as "null" or "1,2,3"; pass a string or undefined`);
 }
 
 /** Returns the built-in class of a value, such as "Map". Unlike instanceof, it also works for values from Jest's other realm. */

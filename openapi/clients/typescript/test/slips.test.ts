@@ -77,6 +77,32 @@ describe("options that would be ignored", () => {
     assertWarnings();
   });
 
+  test("a record or a configuration may hold other methods' options, except an idempotency key", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await newTopic([1, 2])];
+    const configuration = { topic: name, giveUpAfter: 60_000, concurrency: 4 };
+    const log = new Client(server.url, configuration);
+    const [, record] = await all(log.read(name));
+
+    assert.deepEqual(await all(log.read(name, slip(record))), [record]);
+    assertWarnings();
+
+    await log.send(name, 1, slip({ ...record, idempotency_key: "a" }));
+    assertWarnings(/ send ignores the option idempotency_key/);
+  });
+
+  test("the index that Array.map passes is no slip, unlike another number", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+
+    await Promise.all([1, 2].map(slip(log.send.bind(log, name))));
+    await Promise.all([1, 2].map(slip(log.append.bind(log, name))));
+    await log.transaction((tx) => [1, 2].map(slip(tx.send.bind(tx, name))));
+    for (const method of [log.read, log.readTopic]) [name, name].map(slip(method), log);
+    assertWarnings();
+
+    await log.append(name, 1, slip(17));
+    assertWarnings(/append ignores the Number/);
+  });
+
   test("a log that sends its lines with the same slip does not loop", async (t) => {
     const [log, name] = [client(), await newTopic()];
     const send = (value: string) => log.send(name, value, slip({ follow: true }));
@@ -107,18 +133,17 @@ describe("settings that JSON would lose", () => {
       await assert.rejects(log.updatePush(name, "shop", { filter: slip(wrong) }), refusal);
     }
     await assert.rejects(log.setPush(name, "shop", { url: server.url, filter: slip({ [place]: undefined }) }), refusal);
-    await assert.rejects(log.updatePush(name, "shop", { headers: slip(new Headers({ Tenant: "acme" })) }), /headers must be plain JSON/);
 
     assert.deepEqual((await log.describePush(name, "shop")).filter, filter);
     assertWarnings();
   });
 
-  test("a change warns of an undefined place and of NaN, but not of null", async (t) => {
+  test("a change warns of an undefined place, of NaN and of Headers, but not of null", async (t) => {
     const assertWarnings = watchWarnings(t);
     const { log, name } = await filteredPush();
 
-    await log.updatePush(name, "shop", { filter: slip({ key: undefined }), rate: Number.NaN });
-    assertWarnings(/ignores key in filter/, /rate is NaN/);
+    await log.updatePush(name, "shop", { filter: slip({ key: undefined }), rate: Number.NaN, headers: slip(new Headers({ Tenant: "acme" })) });
+    assertWarnings(/ignores key in filter/, /rate is NaN/, /the Headers in headers is sent as \{\}/);
 
     await log.updatePush(name, "shop", { filter: { [place]: null }, rate: null, timeoutMs: undefined });
     assertWarnings();
@@ -173,43 +198,49 @@ describe("names, keys and numbers of another type", () => {
     assert.equal((await log.place(name, 0)).nextSeq, 1);
   });
 
-  test("a key is never turned into another text", async () => {
-    const [log, name] = [client(), await newTopic()];
+  test("a key that is turned into another text gets a warning", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
     const appendWith = (key: unknown, id: number) => log.appendEach(name, [{ id }], { idempotencyKeyFrom: "/id", key: slip(key) });
 
     for (const [id, key] of [null, 17, Buffer.from("anna")].entries()) await appendWith(key, id);
     assert.deepEqual((await all(log.read(name))).map(({ key }) => key), [null, "17", "anna"]);
+    assertWarnings();
 
-    await assert.rejects(appendWith(Uint8Array.of(1, 2), 3), /key must be a string/);
-    await assert.rejects(all(log.readTopic(name, { key: slip(null) })), /key must be a string/);
-    await assert.rejects(all(log.read(name, { contains: slip(null) })), /contains must be a string/);
-    await assert.rejects(log.listDeadLetters(name, "c", { key: slip({}) }), /key must be a string/);
+    await appendWith(Uint8Array.of(1, 2), 3);
+    assert.deepEqual(await all(log.readTopic(name, { key: slip(null) })), []);
+    await all(log.read(name, { contains: slip(null) }));
+    await log.listDeadLetters(name, "c", { key: slip({}) }).catch(() => {});
+    assertWarnings(/key is no string \(Uint8Array/, /key is no string \(Null/, /contains is no string/, /key is no string \(Object/);
   });
 
-  test("headers that are no pairs are refused", async () => {
-    const [log, name] = [client(), await newTopic()];
-    for (const headers of [["trace", "abc"], [{ name: "trace", value: "abc" }]]) {
-      await assert.rejects(log.append(name, 1, { headers: slip(headers) }), /headers must be an object/);
+  test("headers that are objects are refused, and those that are strings get a warning", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+
+    await assert.rejects(log.append(name, 1, { headers: slip([{ name: "trace", value: "abc" }]) }), /headers must be an object/);
+    await log.append(name, 2, { headers: slip(["trace", "abc"]) });
+
+    assert.deepEqual(await values(name), [2]);
+    assertWarnings(/first two characters; headers must be an object/);
+  });
+
+  for (const option of ["retryDelayMs", "leaseMs", "maxRecords"]) {
+    for (const value of [Number.NaN, null]) {
+      test(`a worker with ${option}: ${value} handles its records`, async (t) => {
+        const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1, 2])];
+        let calls = 0;
+
+        await client().work(name, "c", () => assert.ok(calls++ > 0), { ...stoppable(), [option]: value });
+
+        assert.equal(calls, 3);
+        assertWarnings(...(value === null ? [] : [new RegExp(`${option} is NaN, so the client uses \\d+;`)]));
+      });
     }
-    assert.deepEqual(await values(name), []);
-  });
-
-  for (const [option, value] of [["retryDelayMs", Number.NaN], ["leaseMs", null], ["leaseMs", Number.NaN], ["maxRecords", Number.NaN]] as const) {
-    test(`a worker with ${option}: ${value} uses the default`, async (t) => {
-      const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1, 2])];
-      let calls = 0;
-
-      await client().work(name, "c", () => assert.ok(calls++ > 0), { ...stoppable(), [option]: value });
-
-      assert.equal(calls, 3);
-      assertWarnings(new RegExp(`${option} is ${value}, so its default applies`));
-    });
   }
 
-  test("a client with giveUpAfter: NaN gets a warning", (t) => {
+  test("a client with giveUpAfter: NaN gets a warning, and never gives up", (t) => {
     const assertWarnings = watchWarnings(t);
     for (const giveUpAfter of [0, Infinity, Number.NaN]) new Client(server.url, { giveUpAfter });
-    assertWarnings(/giveUpAfter is NaN/);
+    assertWarnings(/giveUpAfter is NaN, so the client uses Infinity/);
   });
 
   test("a worker that could handle no record is refused", async () => {
@@ -239,6 +270,7 @@ describe("what a handler returns", () => {
     ["transform", "a count of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : count++)],
     ["transform", "a set of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : skipped.add(value))],
     ["transform", "a list of no results", ({ value }, tx) => Promise.all([value].map(async (n) => n === 2 && tx.send("out", n)))],
+    ["transform", "an object before a later send", ({ value }, tx) => (value === 2 ? tx.send("out", value) : { value })],
     ["transform", "an object after an earlier send", ({ value }, tx) => (value === 1 ? tx.send("out", value) : { value })],
   ];
 
@@ -251,15 +283,24 @@ describe("what a handler returns", () => {
     });
   }
 
-  test("a transaction warns of an error, and of a function that ignores tx", async (t) => {
-    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+  test("a transform that keeps returning its results gets the warning while it runs", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await closedTopic(upTo(101))];
+    const handler: Handler = ({ value }, _tx) => {
+      if (value === 100) assertWarnings(unsent);
+      return { value };
+    };
 
-    await log.transaction((_tx) => ({ isStoredAlready: true }));
+    await client().transform(name, "running", handler, { ...stoppable(), onError: (error) => assert.ifError(error) });
+  });
+
+  test("a transaction warns of an error, but not of another value", async (t) => {
+    const [assertWarnings, log] = [watchWarnings(t), client()];
+
+    await log.transaction((..._wrapped) => ({ isStoredAlready: true }));
     assertWarnings();
 
     await log.transaction(() => new Error("declined"));
-    await log.transaction(() => log.send(name, 1));
-    assertWarnings(/transaction's function has returned an error/, unsent);
+    assertWarnings(/transaction's function has returned an error/);
   });
 });
 
@@ -273,6 +314,9 @@ describe("a reader that is used again", () => {
 
     const follower = client().read(name, { follow: true });
     for await (const _ of follower) await follower.return();
+
+    const aborted = client().read(name, { signal: AbortSignal.abort() });
+    await Promise.allSettled([all(aborted), aborted.next().then(() => aborted.next())]);
     assertWarnings();
   });
 

@@ -138,7 +138,7 @@ class Admin {
     async listDeadLetters(topic, consumer, options = {}) {
         (0, options_js_1.checkOptions)("listDeadLetters", options);
         const { key } = options;
-        (0, slips_js_1.refuseNonText)("key", key);
+        (0, slips_js_1.warnOfNonText)("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */

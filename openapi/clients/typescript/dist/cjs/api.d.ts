@@ -1027,7 +1027,7 @@ export interface paths {
          * Expire a producer in a partition
          * @description Expires the producer's state immediately, as if it had been idle for `producerExpiryMs`. To continue, the producer must use a higher epoch and start at sequence 0.
          *
-         *     If the producer has a gap but no state in the partition, as after a wrong first batch, this only ends the finding about that gap.
+         *     If the producer has a gap but no state in the partition, as after a wrong first batch, this only ends the alarm. The finding remains as a report of the missing records.
          *
          *     Scope: `admin`.
          */

@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Client = void 0;
 // The client that programs use.
+// biome-ignore-all lint/complexity/noArguments: a parameter for what Array.map adds would become part of the public types
 const admin_js_1 = require("./admin.js");
 const backlog_js_1 = require("./backlog.js");
 const errors_js_1 = require("./errors.js");
@@ -47,7 +48,7 @@ class Client extends admin_js_1.Admin {
      * partition are stored in the order of the calls.
      */
     send(topic, value, options = {}) {
-        (0, options_js_1.checkOptions)("send", options);
+        (0, options_js_1.checkOptions)("send", options, arguments[3]);
         return this.#producer.send((0, slips_js_1.nameOf)("topic", topic), value, options);
     }
     /**
@@ -78,7 +79,7 @@ class Client extends admin_js_1.Admin {
      * a duplicate.
      */
     async append(topic, value, options = {}) {
-        (0, options_js_1.checkOptions)("append", options);
+        (0, options_js_1.checkOptions)("append", options, arguments[3]);
         return this.#writer.append((0, record_js_1.encode)((0, slips_js_1.nameOf)("topic", topic), value, options), options.idempotencyKey);
     }
     /**
@@ -96,10 +97,7 @@ class Client extends admin_js_1.Admin {
     async transaction(fill, options = {}) {
         (0, options_js_1.checkOptions)("transaction", options);
         const { idempotencyKey } = options;
-        const subject = "the transaction's function";
-        const { records, returned } = await (0, transaction_js_1.collect)(fill, subject);
-        if (records.length === 0 && fill.length === 0)
-            (0, returned_js_1.warnOfUnsentResult)(returned, subject, false);
+        const { records } = await (0, transaction_js_1.collect)(fill, "the transaction's function");
         return this.#writer.transact(records, { deadline: this.#server.deadline(), idempotencyKey });
     }
     /**
@@ -107,7 +105,7 @@ class Client extends admin_js_1.Admin {
      * the topic is created again in the meantime, or a restore undoes records that were read.
      */
     read(topic, options = {}) {
-        (0, options_js_1.checkOptions)("read", options);
+        (0, options_js_1.checkOptions)("read", options, arguments[2]);
         return (0, reader_js_1.readPartition)(this.#server, topic, options);
     }
     /**
@@ -115,7 +113,7 @@ class Client extends admin_js_1.Admin {
      * `follow`, it waits for more until the topic is closed. After a `break` or an error, continue with a new reader at its `cursor`.
      */
     readTopic(topic, options = {}) {
-        (0, options_js_1.checkOptions)("readTopic", options);
+        (0, options_js_1.checkOptions)("readTopic", options, arguments[2]);
         return (0, reader_js_1.readTopic)(this.#server, topic, options);
     }
     /**
@@ -139,15 +137,14 @@ class Client extends admin_js_1.Admin {
         (0, options_js_1.checkOptions)("transform", options);
         checkHandler(handler);
         const subject = `the handler of ${consumer}`;
-        let hasSent = false;
+        const unsent = new returned_js_1.UnsentResults(subject, handler.length !== 1);
         const handle = async (record) => {
             const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject);
-            hasSent ||= records.length > 0;
-            if (!hasSent)
-                (0, returned_js_1.warnOfUnsentResult)(returned, subject, handler.length !== 1);
+            unsent.noteCall(records.length, returned);
             return records;
         };
-        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
+        await (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
+        unsent.warnIfAny();
     }
 }
 exports.Client = Client;

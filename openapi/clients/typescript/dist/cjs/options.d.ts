@@ -17,10 +17,10 @@ declare const optionsByMethod: {
     dismissAllDeadLetters: Set<string>;
 };
 /**
- * Warns of options that a method would ignore. Fields that mean nothing to any method pass, because a program may use an
- * object of its own as the options. So does a falsy value, as in `isKeyed && { key }`.
+ * Warns of options that a method would ignore. A falsy value passes, as in `isKeyed && { key }`. `next` is the argument after
+ * the options: Array.map and forEach pass an index and then their array.
  */
-export declare function checkOptions(method: keyof typeof optionsByMethod, options: unknown): void;
+export declare function checkOptions(method: keyof typeof optionsByMethod, options: unknown, next?: unknown): void;
 /**
  * Returns a shallow copy of the named options, because a program may change or reuse its objects as soon as a call has
  * returned. Unlike a spread, it includes inherited ones, such as the methods of a class.

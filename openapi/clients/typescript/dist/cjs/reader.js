@@ -140,7 +140,7 @@ function readTopic(server, topic, given) {
             bookmarks.delete(partition);
     }
     async function* records() {
-        (0, slips_js_1.refuseNonText)("key", key);
+        (0, slips_js_1.warnOfNonText)("key", key);
         const url = `${(0, exports.recordsPath)(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent((0, exports.startText)(from))}`;
         for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {

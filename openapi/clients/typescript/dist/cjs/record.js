@@ -12,6 +12,7 @@ exports.partitionOf = partitionOf;
 // Records and their encoding.
 const errors_js_1 = require("./errors.js");
 const json_js_1 = require("./json.js");
+const slips_js_1 = require("./slips.js");
 exports.jsonType = "application/json";
 function encode(topic, value, options) {
     const { partition, headers, timestamp, contentType } = options;
@@ -41,11 +42,12 @@ function encode(topic, value, options) {
     });
     return { topic, partition, key, json: `{${valueMember(value)}${rest === "{}" ? "" : ","}${rest.slice(1)}` };
 }
-/** A string in place of a pair would be stored as a header made of its first two characters. */
 function headerOf(pair) {
-    if (typeof pair !== "object" || !(Symbol.iterator in Object(pair))) {
-        throw (0, errors_js_1.invalid)('headers must be an object, such as { trace: "abc" }, or a list of pairs, such as [["trace", "abc"]]');
-    }
+    const rule = 'headers must be an object, such as { trace: "abc" }, or a list of pairs, such as [["trace", "abc"]]';
+    if (typeof pair === "string")
+        (0, slips_js_1.warnOnce)(`a string in place of a header's pair is cut to its first two characters; ${rule}`);
+    else if (!(Symbol.iterator in Object(pair)))
+        throw (0, errors_js_1.invalid)(rule);
     const [name, value] = pair;
     return { name, value };
 }

@@ -1,7 +1,13 @@
 /** Throws or warns if a function has returned although its work has failed, or is not finished. `subject` names it. */
 export declare function checkReturned(returned: unknown, subject: string): void;
 /**
- * Warns if a function that has sent nothing returns what seems to be its result. One that takes the transaction may skip a
- * record on purpose, and return something by chance, as in `isValid && tx.send(…)` or `return skipped++`.
+ * Warns of a transform that returns its results, and never sends any. A handler that takes the transaction may only be skipping
+ * its first records, and return something by chance, as in `isOrder ? tx.send(…) : (customers[key] = value)`. Its warning
+ * therefore waits for many such records, or for the end of the transform.
  */
-export declare function warnOfUnsentResult(returned: unknown, subject: string, takesTransaction: boolean): void;
+export declare class UnsentResults {
+    #private;
+    constructor(subject: string, takesTransaction: boolean);
+    noteCall(sentRecords: number, returned: unknown): void;
+    warnIfAny(): void;
+}

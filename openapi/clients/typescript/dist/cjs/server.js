@@ -72,7 +72,7 @@ class Server {
         if (authorization)
             this.#headers["Authorization"] = authorization;
         this.#options = (0, options_js_1.copyOptions)(options, ["fetch", "onRetry"]);
-        this.#giveUpAfter = (0, slips_js_1.numberOption)("giveUpAfter", options.giveUpAfter ?? undefined) ?? 120_000;
+        this.#giveUpAfter = (0, slips_js_1.numberOption)("giveUpAfter", options.giveUpAfter ?? 120_000, Infinity);
         this.uplink = new uplink_js_1.Uplink(this.#giveUpAfter);
     }
     /** In the time of performance.now, which nobody can set. */

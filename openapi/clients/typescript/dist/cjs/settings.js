@@ -6,32 +6,37 @@ exports.checkFilter = checkFilter;
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 const errors_js_1 = require("./errors.js");
 const slips_js_1 = require("./slips.js");
-/** Like JSON.stringify, but it throws for what would become {}, such as a Map, and warns of NaN, which becomes null. */
+/** Like JSON.stringify, but it warns of what becomes {}, such as a Map, and of NaN, which becomes null. */
 function stringifySettings(settings) {
     return JSON.stringify(settings, (name, value) => {
-        if (isOpaque(value))
-            throw (0, errors_js_1.invalid)(`${name || "the settings"} must be plain JSON, not a ${(0, slips_js_1.kindOf)(value)}; convert it first`);
+        if (losesContent(value))
+            (0, slips_js_1.warnOnce)(`the ${(0, slips_js_1.kindOf)(value)} in ${name || "place of the settings"} is sent as {}; pass a plain object or an array`);
         if (Number.isNaN(value))
             (0, slips_js_1.warnOnce)(`the setting ${name} is NaN, so it is sent as null, which stands for its default; pass a number`);
         return value;
     });
 }
-function isOpaque(value) {
+/** Tells whether an object keeps its content elsewhere than in its fields. */
+function losesContent(value) {
     if (typeof value !== "object" || value === null || ["Array", "String", "Number", "Boolean"].includes((0, slips_js_1.kindOf)(value)))
+        return false;
+    if ("toJSON" in value)
         return false;
     return Symbol.iterator in value || ((0, slips_js_1.kindOf)(value) !== "Object" && Object.keys(value).length === 0);
 }
 /** Throws if JSON would lose a condition of a push's filter. In a change, an undefined place may be meant to stay as it is. */
 function checkFilter(filter, { isChange }) {
-    if (typeof filter === "function")
-        throw (0, errors_js_1.invalid)('filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a function');
+    if (typeof filter === "function" || losesContent(filter)) {
+        throw (0, errors_js_1.invalid)(`filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a ${(0, slips_js_1.kindOf)(filter)}`);
+    }
     for (const [place, texts] of Object.entries(filter ?? {})) {
         if (texts === undefined && isChange) {
             (0, slips_js_1.warnOnce)(`updatePush ignores ${place} in filter, because it is undefined; pass a list of strings, or null to remove the condition`);
             continue;
         }
         const hasMissingText = Array.isArray(texts) && texts.some((text) => text === undefined || text === null);
-        if (texts === undefined || typeof texts === "function" || hasMissingText)
+        const isLost = texts === undefined || typeof texts === "function" || losesContent(texts);
+        if (isLost || hasMissingText)
             throw (0, errors_js_1.invalid)(`filter needs a list of one or more strings for ${place}`);
     }
 }

@@ -8,9 +8,9 @@ export declare function warnOnce(message: string): void;
  * and for "17" separately, and the server would take one for a retry of the other.
  */
 export declare function nameOf(kind: string, name: unknown): string;
-/** Returns an option's number, or undefined for its default. With NaN or null, a worker or a retry could wait forever. */
-export declare function numberOption(option: string, given: unknown): number | undefined;
-/** Throws for a value that a URL would turn into another text, such as "null", "1,2,3" or "[object Object]". */
-export declare function refuseNonText(option: string, given: unknown): void;
+/** Returns an option's number, or `fallback` if it has none. With NaN, a worker could wait forever. */
+export declare function numberOption(option: string, given: unknown, fallback: number): number;
+/** Warns of a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+export declare function warnOfNonText(option: string, given: unknown): void;
 /** Returns the built-in class of a value, such as "Map". Unlike instanceof, it also works for values from Jest's other realm. */
 export declare const kindOf: (value: unknown) => string;

@@ -19,10 +19,10 @@ async function collect(fill, subject) {
     let open = true;
     try {
         const returned = await fill({
-            send(topic, value, options = {}) {
+            send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                (0, options_js_1.checkOptions)("tx.send", options);
+                (0, options_js_1.checkOptions)("tx.send", options, next);
                 records.push((0, record_js_1.encode)(topic, value, options));
             },
         });
@@ -77,7 +77,7 @@ class Writer {
             throw (0, errors_js_1.invalid)("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
         const key = options.key ?? undefined; // a stored record without a key has null
-        (0, slips_js_1.refuseNonText)("key", key);
+        (0, slips_js_1.warnOfNonText)("key", key);
         if (key !== undefined)
             query.set("key", key);
         if (options.partition !== undefined)

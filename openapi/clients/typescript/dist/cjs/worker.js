@@ -22,9 +22,9 @@ const maxConcurrency = 256;
 async function runWorkers(target, handle, options) {
     const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
     const [topic, consumer] = [(0, slips_js_1.nameOf)("topic", target.topic), (0, slips_js_1.nameOf)("consumer", target.consumer)];
-    const leaseMs = (0, slips_js_1.numberOption)("leaseMs", options.leaseMs) ?? 30_000;
-    const retryDelayMs = (0, slips_js_1.numberOption)("retryDelayMs", options.retryDelayMs) ?? 1_000;
-    const maxRecords = (0, slips_js_1.numberOption)("maxRecords", options.maxRecords ?? undefined) ?? 1_000;
+    const leaseMs = (0, slips_js_1.numberOption)("leaseMs", options.leaseMs ?? undefined, 30_000);
+    const retryDelayMs = (0, slips_js_1.numberOption)("retryDelayMs", options.retryDelayMs, 1_000); // null counts as 0
+    const maxRecords = (0, slips_js_1.numberOption)("maxRecords", options.maxRecords ?? undefined, 1_000);
     // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
     const isNamed = (options.member ?? "") !== "";
     const member = isNamed ? options.member : (0, json_js_1.randomName)();
