@@ -5,6 +5,8 @@ import itertools
 import math
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from http import HTTPStatus
 from unittest import mock
 from uuid import uuid4
 
@@ -14,7 +16,7 @@ from test_guarantees import WarningsCase
 from test_handlers import CONCURRENT, SERIAL, TRANSFORM, WORKERS
 from test_hosts import HEAD, Program
 
-from oncelog import Ack, AsyncClient, Client, Error, _logs, _transaction
+from oncelog import Ack, AsyncClient, Client, Error, _logs, _threads, _transaction
 
 
 class Case(WarningsCase, test_concurrency.Case):
@@ -99,10 +101,10 @@ class HandlerTest(Case):
         self.assert_warns()
 
     def test_transform_returns_its_result(self):
-        results = {"invoice": 1}, "text", 17, [{"invoice": 1}], object()
-        for result, on_loop in itertools.product(results, [False, True]):
-            with self.subTest(result, on_loop=on_loop):
-                self.run_worker(lambda *_, result=result: result, on_loop, TRANSFORM)
+        conversions = (lambda n: {"invoice": 1}), str, float, (lambda n: [{"invoice": n}]), (lambda n: object())
+        for convert, on_loop in itertools.product(conversions, [False, True]):
+            with self.subTest(convert(1), on_loop=on_loop):
+                self.run_worker(lambda record, _, convert=convert: convert(record.value), on_loop, TRANSFORM)
                 self.assert_warns("pass it to tx.send")
 
     def test_transform_may_filter(self):
@@ -113,6 +115,40 @@ class HandlerTest(Case):
             lambda record, tx: "skipped" if record.value else (tx.send(self.out, 1), "sent"),
         ]:
             self.run_worker(handler, kind=TRANSFORM)
+        self.assert_warns()
+
+    def test_transform_may_skip_its_first_records(self):
+        for handler in [
+            lambda record, tx: tx.send(self.out, 1) if record.value == 2 else {"skipped": record.offset},
+            lambda record, tx: "skipped",
+            lambda record, tx: HTTPStatus.NO_CONTENT,
+        ]:
+            self.run_worker(handler, kind=TRANSFORM)
+        self.assert_warns()
+
+    def test_long_returned_list_is_not_searched(self):
+        """Otherwise a handler that returns all rows so far would get slower with each record."""
+        self.run_worker(lambda _: [*range(1000), Future()])
+        self.assert_warns()
+
+    def test_cancelled_transform_may_still_send(self):
+        began, cancelled, late_send = threading.Event(), threading.Event(), Future()
+
+        def handle(_, tx):
+            began.set()
+            cancelled.wait(60)
+            _threads.settle(late_send, lambda: tx.send(self.out, 1))
+
+        async def cancel_worker():
+            async with AsyncClient(self.server.url) as log:
+                worker = asyncio.create_task(log.transform(self.input, "c", handle))
+                await asyncio.to_thread(began.wait, 60)
+                worker.cancel()
+                await asyncio.wait([worker])
+
+        asyncio.run(cancel_worker())
+        cancelled.set()
+        self.assertIsInstance(late_send.exception(60), RuntimeError)
         self.assert_warns()
 
     def test_handler_is_no_function(self):
@@ -160,6 +196,12 @@ class TransactionTest(Case):
         self.assertEqual(sorted(self.values(topic)), list(range(500)))
         self.assert_warns()
 
+    def test_send_after_an_abort_gets_no_warning(self):
+        with suppress(KeyError), self.log.transaction() as tx:
+            raise KeyError
+        self.assertRaises(RuntimeError, tx.send, self.name, 1)
+        self.assert_warns()
+
     def test_send_that_overlaps_the_end_is_refused(self):
         topic, encode = self.topic(), _transaction.encode
         encoding, ended = threading.Event(), threading.Event()
@@ -204,6 +246,14 @@ class ArgumentTest(Case):
         self.log.close_topic(topic)
         self.assertEqual(self.values(topic), ["same", "same", "last"])
         self.assert_warns()
+
+    def test_deleted_topic_that_is_no_text_is_forgotten(self):
+        topic, log = uuid4(), self.client(self.server.url, producer=self.name)
+        log.create_topic(topic)
+        log.send(topic, "old").result()
+        log.delete_topic(topic)
+        log.create_topic(topic)
+        self.assertEqual(log.send(topic, "new").result(), Ack(0, 0, False))
 
     def test_topic_is_none(self):
         with self.assertCode("unknown-topic"):
@@ -260,6 +310,25 @@ class ReaderTest(Case):
                 return (await anext(reader)).value
 
         self.assertEqual(asyncio.run(share(self.topic())), "after the cancellation")
+
+    def test_reader_is_taken_over_from_a_task_that_cancels_its_child(self):
+        async def supervise(reader):
+            child = asyncio.ensure_future(anext(reader))
+            try:
+                await asyncio.wait([child])
+            finally:
+                child.cancel()
+
+        async def take_over(topic):
+            async with AsyncClient(self.server.url) as log:
+                reader = log.read_topic(topic, follow=True)
+                first = asyncio.create_task(supervise(reader))
+                await asyncio.sleep(0.01)
+                self.log.append(topic, "after the cancellation")
+                first.cancel()
+                return (await anext(reader)).value
+
+        self.assertEqual(asyncio.run(take_over(self.topic())), "after the cancellation")
 
     def test_second_loop_continues_after_an_error_or_a_break(self):
         reader = self.log.read_topic(self.name)

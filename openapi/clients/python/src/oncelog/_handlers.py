@@ -7,8 +7,9 @@ attempt and making dead letters. Other suspicious return values only get a warni
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Iterable
+from collections.abc import AsyncGenerator, Callable, Coroutine, Generator, Sequence
 from concurrent.futures import Future
+from enum import Enum
 from functools import partial
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, CO_ITERABLE_COROUTINE, isawaitable
 from types import FunctionType, MethodType
@@ -22,6 +23,7 @@ _GENERATOR_ADVICE = "the worker does not iterate over it, so use a function with
 
 _FUTURES = (Future, asyncio.Future)
 _PLAIN_VALUES = (int, float, str, bytes, list, tuple, set, dict)
+_MAX_CHECKED_ITEMS = 100  # of a returned list, which may grow with each record
 
 
 def check_handler(handler: Callable[..., object], has_loop: bool) -> None:
@@ -53,23 +55,44 @@ def check_returned(returned: object, has_loop: bool) -> None:
         raise TypeError(f"the handler has returned a generator; {_GENERATOR_ADVICE}")
 
 
-def warn_of_returned(returned: object, consumer: str, has_no_results: bool) -> None:
-    """Warns of a return value that the worker ignores, although the handler probably counts on it.
+class ReturnedValues:
+    """Warns of return values that a worker ignores, although its handler probably counts on them."""
 
-    `has_no_results` is true for a transform that has sent nothing so far. Once it has, a value that comes without a
-    record is more likely to mean that the input was skipped.
-    """
-    is_collection = type(returned) in (list, tuple, set)
-    for value in cast(Iterable[object], returned) if is_collection else [returned]:
-        if _is_unfinished(value):
-            slip = "a future that is pending or has failed; wait for it in the handler, with result() or await"
-        elif isinstance(value, BaseException):
-            slip = "an exception; to have the record retried, raise it"
-        elif has_no_results and _may_be_result(value):
-            slip = "a value without sending anything; to store a result, pass it to tx.send"
-        else:
-            continue
-        return warn_once("the consumer %s commits a record although its handler has returned %s", consumer, slip)
+    def __init__(self, consumer: str, is_transform: bool) -> None:
+        self._consumer = consumer
+        self._lacks_results = is_transform  # it has not sent anything yet
+        self._has_returned_result = False
+        self._status: object = None  # the first text, number or enum that it has returned
+
+    def note_send(self) -> None:
+        """From now on, a value that comes without a record is more likely to mean that the input was skipped."""
+        self._lacks_results = False
+
+    def note(self, returned: object) -> None:
+        is_sequence = type(returned) in (list, tuple)
+        for value in cast(Sequence[object], returned)[:_MAX_CHECKED_ITEMS] if is_sequence else [returned]:
+            if _is_unfinished(value):
+                self._warn("a future that is pending or has failed; wait for it in the handler, with result() or await")
+            elif isinstance(value, BaseException):
+                self._warn("an exception; to have the record retried, raise it")
+            elif self._lacks_results and _may_be_result(value) and not self._is_status(value):
+                self._has_returned_result = True
+
+    def end_turn(self) -> None:
+        """A transform is judged only after a page of records, because it may skip the first ones."""
+        if self._has_returned_result and self._lacks_results:
+            self._warn("a value without sending anything; to store a result, pass it to tx.send")
+
+    def _is_status(self, value: object) -> bool:
+        """A status such as "skipped" is the same for each record, whereas results differ."""
+        if not isinstance(value, (str, int, Enum)):
+            return False
+        if self._status is None:
+            self._status = value
+        return value == self._status
+
+    def _warn(self, slip: str) -> None:
+        warn_once("the consumer %s commits a record although its handler has returned %s", self._consumer, slip)
 
 
 def _is_unfinished(value: object) -> bool:
