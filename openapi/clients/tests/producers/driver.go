@@ -1,0 +1,181 @@
+//go:build ignore
+
+// Command driver calls the Go producer for the test scenarios that the Go, Python and TypeScript producers share.
+// drivers.py describes the commands that it reads from stdin, and the lines that it writes to stdout.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/oncelog/oncelog/producer"
+)
+
+type command struct {
+	Do string
+
+	URL, Name string
+	Resume    bool
+	Timeout   float64
+
+	Method, Then string
+	Senders      [][]record
+}
+
+type record struct {
+	Call              int
+	Topic, Key, Value string
+	Partition         *int
+	Pause             float64
+}
+
+func (r record) toProducerRecord() producer.Record {
+	converted := producer.Record{Topic: r.Topic, Partition: r.Partition, Value: []byte(r.Value)}
+	if r.Key != "" {
+		converted.Key = []byte(r.Key)
+	}
+	return converted
+}
+
+func (r record) report(ack producer.Ack, err error) {
+	fields := object{"partition": ack.Partition, "duplicate": ack.Duplicate}
+	if ack.Offset >= 0 {
+		fields["offset"] = ack.Offset
+	}
+	say(object{"call": r.Call, "ack": fields, "error": describe(err)})
+}
+
+type object = map[string]any
+
+var outputMu sync.Mutex
+
+func say(line object) {
+	outputMu.Lock()
+	defer outputMu.Unlock()
+	if json.NewEncoder(os.Stdout).Encode(line) != nil {
+		os.Exit(1)
+	}
+}
+
+func describe(err error) object {
+	if err == nil {
+		return nil
+	}
+
+	fields := object{
+		"code":    "exception",
+		"outcome": producer.OutcomeOf(err),
+		"status":  0,
+		"message": err.Error(),
+		"stopped": errors.Is(err, producer.CodeStopped),
+	}
+	if e, ok := errors.AsType[*producer.Error](err); ok {
+		fields["code"], fields["status"] = e.Code, e.Status
+	}
+	return fields
+}
+
+// warningWriter passes on each line of the client's log.
+type warningWriter struct{}
+
+func (warningWriter) Write(line []byte) (int, error) {
+	say(object{"warning": string(line)})
+	return len(line), nil
+}
+
+func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
+
+type driver struct {
+	producer *producer.Producer
+}
+
+func (d *driver) open(c command) (err error) {
+	options := []producer.Option{producer.WithDeliveryTimeout(seconds(c.Timeout))}
+	if c.Name != "" {
+		options = append(options, producer.WithName(c.Name))
+	}
+	if c.Resume {
+		options = append(options, producer.WithResume())
+	}
+
+	d.producer, err = producer.New(c.URL, options...)
+	return err
+}
+
+func (d *driver) write(ctx context.Context, c command) error {
+	methods := map[string]func(context.Context, []record){"send": d.send, "append": d.append, "transaction": d.transact}
+	var senders sync.WaitGroup
+	for _, records := range c.Senders {
+		senders.Go(func() { methods[c.Method](ctx, records) })
+	}
+	senders.Wait()
+
+	switch c.Then {
+	case "flush":
+		return d.producer.Flush(ctx)
+	case "close":
+		return d.producer.Close(ctx)
+	default:
+		return nil
+	}
+}
+
+func (d *driver) send(ctx context.Context, records []record) {
+	for _, r := range records {
+		time.Sleep(seconds(r.Pause))
+		d.producer.SendFunc(ctx, r.toProducerRecord(), r.report)
+	}
+}
+
+func (d *driver) append(ctx context.Context, records []record) {
+	for _, r := range records {
+		time.Sleep(seconds(r.Pause))
+		r.report(d.producer.Append(ctx, r.toProducerRecord(), "call "+strconv.Itoa(r.Call)))
+	}
+}
+
+func (d *driver) transact(ctx context.Context, records []record) {
+	err := d.producer.Transact(ctx, func(tx *producer.Tx) error {
+		for _, r := range records {
+			if err := tx.Send(r.toProducerRecord()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+
+	for _, r := range records {
+		say(object{"call": r.Call, "ack": object{}, "error": describe(err)}) // Transact does not return the places.
+	}
+}
+
+func (d *driver) run(ctx context.Context, c command) error {
+	switch c.Do {
+	case "open":
+		return d.open(c) //nolint:contextcheck // New takes no context.
+	case "write":
+		return d.write(ctx, c)
+	default:
+		return d.producer.Close(ctx)
+	}
+}
+
+func main() {
+	slog.SetDefault(slog.New(slog.NewTextHandler(warningWriter{}, nil)))
+
+	var d driver
+	commands := json.NewDecoder(os.Stdin)
+	for {
+		var c command
+		if commands.Decode(&c) != nil {
+			return
+		}
+		say(object{"done": true, "error": describe(d.run(context.Background(), c))})
+	}
+}

@@ -1,0 +1,185 @@
+"""Makes a scenario from a seed. The seed fixes the steps, but not their timing.
+
+Some combinations are left out, because the manual promises too little for them. That keeps the oracle strict.
+"""
+
+import random
+from dataclasses import replace
+
+from proxy import REFUSALS, TEMPORARY_FAULTS
+from steps import Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Scenario, Snapshot, TakeOver, Write
+
+MANY_PARTITIONS = 12  # all clients combine the batches of this many
+LOSSES = ["lose-response", "lose-response", "lose-request", "late", "502-after", "504-after", "504-late", "503"]
+
+
+def random_scenario(seed):
+    return Generator(seed).scenario()
+
+
+class Generator:
+    """Strings episodes together. Each is a method that returns a few steps."""
+
+    def __init__(self, seed):
+        self.dice = random.Random(seed)
+        self.settings = self.draw_settings()
+        self.partitions = self.settings.partitions or self.settings.auto_create
+        self.resumes = self.settings.producer == "resuming"
+
+    def one_of(self, *choices):
+        return self.dice.choice(choices)
+
+    def draw_settings(self):
+        partitions = self.one_of(1, 1, 2, 3, MANY_PARTITIONS, MANY_PARTITIONS, 20)
+        is_wide = partitions >= MANY_PARTITIONS
+        auto_create = self.one_of(0, 0, 0, 0, 1, 3)
+        return Scenario(
+            [],
+            producer=self.one_of("unnamed", "unnamed", "unnamed", "unnamed", "named", "resuming"),
+            impatient=self.dice.random() < 0.3,
+            topics=self.one_of(1, 2) if is_wide else self.one_of(1, 1, 1, 2),
+            partitions=self.one_of(partitions, 0) if auto_create else partitions,
+            batch_bytes=self.one_of(1 << 20, 1 << 20, 1000) if is_wide else self.one_of(1 << 20, 2000, 1000, 1000),
+            auto_create=auto_create,
+            quota=40 if self.dice.random() < 0.08 else 0,
+        )
+
+    def scenario(self):
+        # With only a few kinds of episodes, each kind is more likely to meet itself and the others.
+        episodes = self.dice.choices(self.possible_episodes(), k=self.one_of(2, 3, 4))
+        steps = self.one_of([], [self.write()], [self.write()])
+        for _ in range(self.one_of(2, 3, 4)):
+            steps += self.dice.choice(episodes)()
+            if self.settings.producer != "unnamed" and self.dice.random() < 0.6:
+                steps.append(replace(self.write(), then="close"))  # the producer may have stopped
+        return replace(self.settings, steps=steps)
+
+    def possible_episodes(self):
+        """An episode that is listed several times is that much more likely."""
+        episodes = [self.storm, self.storm, self.outage, self.refusal, self.growth]
+        episodes += [self.expiry] * 2 if self.settings.producer == "unnamed" else [self.takeover]
+        if self.partitions >= MANY_PARTITIONS:
+            episodes += [self.combined_request] * 8
+        if self.settings.impatient:
+            episodes += [self.outage] * 8
+
+        # An import that cannot store its input as it began to, fails for good.
+        if not self.resumes:
+            episodes += [self.lower_limit]
+        # A request that an impatient client has given up can arrive at any time, also in a topic that is created again.
+        if not self.resumes and not self.settings.impatient:
+            episodes += [self.recreation, self.recreation, self.rollback, self.rollback]
+        return episodes
+
+    # Writes
+
+    def write(self):
+        if not self.resumes and self.dice.random() < 0.15:
+            return self.append_or_transaction()
+
+        records = self.one_of(1, 3, 12, 24, 24, 60)
+        return Write(
+            records,
+            routing=self.one_of("keys", "keys", "one key", "partitions", "none"),
+            size=self.one_of(10, 200, 200),
+            large=self.some_positions(records, chance=0.25),
+            senders=1 if self.resumes else self.one_of(1, 1, 2, 4),  # an import has the same order in every run
+            waves=self.one_of(1, 1, 3),
+            pause=self.one_of(0.005, 0.05),
+            then=self.one_of(*["wait"] * 6, "flush", "flush", "close"),
+        )
+
+    def append_or_transaction(self):
+        return Write(
+            self.one_of(1, 3, 6),
+            method=self.one_of("append", "transaction"),
+            routing=self.one_of("keys", "partitions"),
+            senders=self.one_of(1, 3),
+        )
+
+    def deep_write(self):
+        """Returns a write with several batches for one partition, unless the topic allows large ones."""
+        return replace(self.write(), method="send", records=self.one_of(12, 24), routing="one key", size=200)
+
+    def wide_write(self):
+        """Returns a write with a small batch for each of many partitions."""
+        records = self.partitions * self.settings.topics * self.one_of(1, 1, 2)
+        return Write(
+            records,
+            routing=self.one_of("partitions", "partitions", "keys"),
+            large=self.some_positions(records, chance=0.6),
+            senders=1 if self.resumes else self.one_of(1, 1, 3),
+            then=self.one_of("wait", "flush"),
+            target="combined",
+        )
+
+    def some_positions(self, records, chance):
+        """Chooses the large records of a write. An import has none, because it could never get past one."""
+        if self.resumes or self.dice.random() > chance:
+            return []
+        return sorted({self.dice.randrange(records) for _ in range(self.one_of(1, 2))})
+
+    def write_with_losses(self):
+        if self.partitions >= MANY_PARTITIONS and self.dice.random() < 0.4:
+            return replace(self.wide_write(), faults=self.one_of([], [self.one_of(*LOSSES)]))
+
+        write = self.one_of(self.write(), self.deep_write())
+        return replace(write, faults=[self.one_of("twice", *LOSSES)] * self.one_of(1, 1, 2, 4))
+
+    def around(self, *changes):
+        """Lets an operator make changes before a write, or between two of its attempts."""
+        return self.one_of(
+            [*changes, self.write()],
+            [*changes, self.write_with_losses()],
+            [replace(self.write_with_losses(), meanwhile=list(changes))],
+            [replace(self.write_with_losses(), meanwhile=list(changes))],
+        )
+
+    # Episodes
+
+    def storm(self):
+        faults = [self.one_of("pass", self.dice.choice(TEMPORARY_FAULTS)) for _ in range(self.one_of(4, 12, 24))]
+        write = self.one_of(self.write(), self.deep_write())
+        return [replace(write, target=self.one_of("writes", "writes", "all"), faults=faults)]
+
+    def outage(self):
+        """The later waves still have time left when an impatient client gives the first one up."""
+        write = self.one_of(self.write(), self.deep_write())
+        write = replace(write, waves=self.one_of(1, 2, 3), pause=self.one_of(0.15, 0.3))
+        fault = self.one_of("refuse", *["504-after", "504-late"] * 2, *LOSSES)
+        return [replace(write, target=self.one_of("writes", "writes", "writes", "all"), outage=fault)]
+
+    def refusal(self):
+        """After the first refusal, a producer has a new epoch of which the server may not know yet."""
+        faults = [*self.one_of([], [self.one_of(*LOSSES)]), self.dice.choice(REFUSALS)]
+        return [replace(self.write(), faults=faults)] * self.one_of(1, 2)
+
+    def combined_request(self):
+        """The changes make the server refuse only some batches, of the request itself or when they are retried."""
+        fault = self.one_of(self.dice.choice(TEMPORARY_FAULTS), self.one_of("200-after", "403-after", "403"))
+        changes = self.one_of([], [Expire(one_in=3)], [] if self.resumes else [LimitBatch(1000)])
+        return [replace(self.wide_write(), faults=self.one_of([], [fault], [fault]), meanwhile=changes)]
+
+    def expiry(self):
+        return self.around(Expire(self.one_of(1, 1, 2)))
+
+    def takeover(self):
+        return [*self.around(TakeOver()), self.write()]
+
+    def lower_limit(self):
+        return self.around(self.one_of(LimitBody(1000), LimitBatch(1000)), *self.one_of([], [], [Expire()]))
+
+    def growth(self):
+        more = self.one_of(1, 4)
+        self.partitions += more
+        return self.around(Grow(more))
+
+    def recreation(self):
+        self.partitions = self.one_of(self.partitions, self.partitions, self.partitions // 2 + 1, self.partitions + 3)
+        if self.dice.random() < 0.3:
+            return [Delete(), self.write(), Create(self.partitions), self.write()]
+        return [*self.around(Delete(), Create(self.partitions)), self.write()]
+
+    def rollback(self):
+        changes = self.one_of([], [self.write(), Expire()], [Grow(4)])
+        return [Snapshot(), *changes, self.write(), *self.around(RollBack()), self.write()]

@@ -1,0 +1,132 @@
+"""The reasons for which the manual lets a record fail. Each function tells whether its reason applies to a call."""
+
+from partitioning import partition_of, possible_partition_counts
+
+OVERHEAD = 200  # bytes that a record's request may have besides the value
+
+# Go has codes of its own for a timeout. The other clients report the failure of the last attempt.
+TIMED_OUT = ("delivery-timeout", "request-timeout", "canceled", "blocked", "undecided")
+TEMPORARY = ("unreachable", "foreign-answer", "rate-limited", "not-ready")
+# The server no longer knows the producer, or its latest records.
+FORGOTTEN = ("out-of-order-sequence", "unknown-producer-id", "producer-expired", "undecided")
+
+
+def needless_failures(history):
+    """Yields the calls that have failed without a reason."""
+    for session in history.sessions:
+        causes = []
+        for round in session.rounds:
+            causes += [call for call in round.failures if any(reason(history, call) for reason in REASONS)]
+            for call in round.failures:
+                if call not in causes and not any(follows_from(history, cause, call) for cause in causes):
+                    yield call
+
+
+def follows_from(history, cause, call):
+    """openapi/clients/README.md#errors: one failure can stop a producer, or leave the records behind it undecided."""
+    if history.scenario.producer != "unnamed":
+        return True
+    if call.error.stopped:
+        return cause.round.traffic.is_refused  # docs/go.md#errors: it has got no producer id
+    return call.round is cause.round and call.error.outcome == cause.error.outcome == "unknown"
+
+
+def timed_out(history, call):
+    """openapi/clients/README.md#errors. On a busy machine, any record of an impatient client can time out."""
+    return history.scenario.impatient and call.error.code in (*TIMED_OUT, *TEMPORARY)
+
+
+def refused_by_proxy(history, call):
+    """docs/producers.md#what-a-failure-means"""
+    return call.round.traffic.is_refused and call.error.code in ("foreign-answer", "undecided")
+
+
+def too_large(history, call):
+    """openapi/clients/README.md#sending: such a record does not fail the rest of its batch."""
+    is_transaction = call.round.write.method == "transaction"
+    records = [other.record for other in call.round.calls if other.record.sender == call.record.sender]
+    size = sum(len(record.value) + OVERHEAD for record in (records if is_transaction else [call.record]))
+    return _blames_size(call.error) and size > _lowest_limit(history, call)
+
+
+def batch_too_large_after_a_loss(history, call):
+    """docs/internals/go-client.md#records-that-are-refused: a batch that may be stored cannot be split.
+
+    A client makes such a batch only if it does not know the limit.
+    """
+    is_limit_new = _lowest_limit(history, call) < history.scenario.batch_bytes
+    return _blames_size(call.error) and is_limit_new and _may_be_stored(history, call)
+
+
+def missing_topic(history, call):
+    """openapi/clients/README.md#store-several-records-atomically: a transaction creates no topic."""
+    topics = [topic for state in history.states_during(call.round) for topic in state.topics.values()]
+    is_transaction = call.round.write.method == "transaction"
+    is_missing = any(not topic.partitions or is_transaction and not topic.exists for topic in topics)
+    return call.error.code == "unknown-topic" and is_missing
+
+
+def missing_partition(history, call):
+    """openapi/clients/README.md#sending: if a topic has lost partitions, some writes fail, and later ones do not."""
+    if call.error.code != "unknown-partition":
+        return False
+
+    together = call.round.calls if call.round.write.method == "transaction" else [call]
+    return any(_highest_partition(history, other) >= _fewest_partitions(history, other) for other in together)
+
+
+def fenced(history, call):
+    """docs/guarantees.md#a-producer-is-replaced. A claim that an impatient client has given up can fence it too."""
+    first, *_, last = history.states_of_session_until(call.round)
+    is_replaced = last.takeovers > first.takeovers or history.scenario.impatient
+    return history.scenario.producer != "unnamed" and is_replaced and call.error.code == "producer-fenced"
+
+
+def server_has_lost_data(history, call):
+    """docs/recovery.md#what-producers-notice: a named producer stops, and one without a name continues.
+
+    The latter fails only a record that it cannot send again, because an earlier attempt may have stored it.
+    """
+    first, *_, last = history.states_of_session_until(call.round)
+    if first.log == last.log:
+        return False
+    return history.scenario.producer != "unnamed" or call.error.code in FORGOTTEN and _may_be_stored(history, call)
+
+
+REASONS = [
+    timed_out,
+    refused_by_proxy,
+    too_large,
+    batch_too_large_after_a_loss,
+    missing_topic,
+    missing_partition,
+    fenced,
+    server_has_lost_data,
+]
+
+
+def _may_be_stored(history, call):
+    """Tells whether the client says so, and has cause to."""
+    has_cause = call.round.traffic.is_disturbed or history.scenario.impatient
+    return call.error.outcome == "unknown" and has_cause
+
+
+def _blames_size(error):
+    return error.code == "too-large" or error.status == 413
+
+
+def _lowest_limit(history, call):
+    """A client may remember a limit that the topic no longer has."""
+    return min(state.size_limit for state in history.states_of_session_until(call.round))
+
+
+def _highest_partition(history, call):
+    record, counts = call.record, possible_partition_counts(history, call)
+    if record.partition is not None:
+        return record.partition
+    return max((partition_of(record.key, count) if record.key else count - 1 for count in counts), default=0)
+
+
+def _fewest_partitions(history, call):
+    counts = [state.topics[call.record.topic].partitions for state in history.states_during(call.round)]
+    return min(filter(None, counts), default=0)

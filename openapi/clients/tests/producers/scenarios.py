@@ -1,0 +1,81 @@
+"""Short scenarios that every run plays: the bugs that random ones have found, and cases that few of those reach."""
+
+from dataclasses import replace
+
+from steps import Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Scenario, Snapshot, TakeOver, Write
+
+
+def _too_large_after_a_combined_request(fault):
+    write = Write(records=20, routing="partitions", large=[10, 15, 19], target="combined")
+    return Scenario([replace(write, faults=[fault], meanwhile=[LimitBatch(1000)])], partitions=20)
+
+
+SCENARIOS = {
+    # The refusal of the retry proves that the record is not stored, whatever became of the first request.
+    "expiry_and_a_503": Scenario([Write(), Expire(), Write(faults=["503"])]),
+    # The first request has stored the record. The retry is too large, so its refusal says nothing about that.
+    "too_large_after_a_lost_response": Scenario(
+        [Write(), Write(large=[0], faults=["lose-response"], meanwhile=[LimitBody(1000)])],
+    ),
+    # Nor does it prove anything that the server no longer knows the producer.
+    "too_large_after_a_lost_response_and_expiry": Scenario(
+        [Write(), Write(large=[0], faults=["lose-response"], meanwhile=[LimitBody(1000), Expire()])],
+    ),
+    "first_batch_too_large_after_a_lost_response_and_expiry": Scenario(
+        [Write(large=[0], faults=["lose-response"], meanwhile=[LimitBody(1000), Expire()])],
+    ),
+    # The last batch is refused under its partition's id, and then under the id that the other partition has got since.
+    "rollback_with_two_ids": Scenario(
+        [
+            Write(records=2, routing="partitions"),
+            Snapshot(),
+            Write(records=2, routing="partitions"),
+            Expire(),
+            Write(routing="partitions"),
+            RollBack(),
+            Write(routing="partitions"),
+        ],
+        partitions=2,
+    ),
+    # The topic keeps its id, but the client must believe the lower count.
+    "rollback_to_fewer_partitions": Scenario(
+        [Snapshot(), Grow(4), Write(records=16), RollBack(), Write(records=16), Write(records=16)],
+        partitions=4,
+    ),
+    # The server does not create a deleted topic at once, so the count of --auto-create-topics must not route keys.
+    "keys_in_a_topic_that_returns": Scenario(
+        [Delete(), Write(), Create(8), Write(records=16)],
+        partitions=8,
+        auto_create=1,
+    ),
+    "named_producer_warns_that_it_has_stopped": Scenario([Write(), TakeOver(), Write(), Write()], producer="named"),
+    # The batches behind one that is given up are stored, so new sequence numbers would store them twice.
+    "stored_batches_are_given_up": Scenario(
+        [Write(), Write(records=24, size=200, waves=2, pause=0.3, outage="504-after")],
+        impatient=True,
+        batch_bytes=1000,
+    ),
+    # The same, but they are stored only after the server has said that the first is missing.
+    "batches_arrive_after_they_are_given_up": Scenario(
+        [Write(), Write(records=24, size=200, waves=2, pause=0.3, outage="504-late")],
+        impatient=True,
+        batch_bytes=1000,
+    ),
+    # The server's last sequence number is high enough for the lost batch, but belongs to the epoch before the refusal.
+    "first_batch_of_an_epoch_is_lost_and_too_large": Scenario(
+        [
+            Write(records=3),
+            Write(large=[0], faults=["lose-request"], meanwhile=[LimitBatch(2000)]),
+            Write(large=[0], faults=["lose-request"]),
+        ],
+    ),
+    # The response has acknowledgements for only some batches, and both topics have each partition number.
+    "combined_request_is_partly_refused": Scenario(
+        [Write(records=24, routing="partitions", target="combined", meanwhile=[Expire(one_in=5)])],
+        topics=2,
+        partitions=12,
+    ),
+    # The combined request has stored the batches. A client retries them after a pause, or sends them alone at once.
+    "too_large_after_a_combined_request_and_a_502": _too_large_after_a_combined_request("502-after"),
+    "too_large_after_a_combined_request_and_a_403": _too_large_after_a_combined_request("403-after"),
+}
