@@ -17,7 +17,7 @@ func TestTxRefusesRecordsAfterItsFunctionHasReturned(t *testing.T) {
 		result       error
 		wantWarnings []string
 	}{
-		"after a success": {nil, []string{"tx.Send was called after", "tx.Commit was called after"}},
+		"after a success": {nil, []string{"method=tx.Send", "method=tx.Commit"}},
 		"after a failure": {errors.New("sorry"), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -157,12 +157,14 @@ func TestOnlyOverlappingLoopsOverAReaderAreWarnedOf(t *testing.T) {
 
 		reader := p.Client().ReadTopic("t", producer.Read{})
 		takeOne := func() {
-			for range reader.Records(t.Context()) {
+			for _, err := range reader.Records(t.Context()) {
+				noError(t, err)
 				break
 			}
 		}
 		takeOne()
-		for range reader.Records(t.Context()) {
+		for _, err := range reader.Records(t.Context()) {
+			noError(t, err)
 			log.Want()
 			takeOne()
 			break

@@ -39,7 +39,7 @@ func TestResultAfterTheHandlerHasReturnedIsRefused(t *testing.T) {
 		if err := <-lateResult; err == nil {
 			t.Error("a late tx.Send has returned nil, want an error")
 		}
-		log.Want("tx.Send was called after the transaction's function had returned")
+		log.Want("a Tx was used after its transaction's function had returned")
 	})
 }
 
