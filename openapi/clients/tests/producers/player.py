@@ -11,7 +11,7 @@ from stage import PATIENCE
 from steps import LARGE_RECORD, Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Snapshot, TakeOver, Write
 
 PRODUCER_NAME = "importer"
-IMPATIENT_TIMEOUT = 1  # seconds
+IMPATIENT_TIMEOUT, PATIENT_TIMEOUT = 1, 10 * PATIENCE  # seconds
 SHORT_OUTAGE = 0.5  # seconds; for a client that does not give up
 MAX_TRIES_TO_COMBINE = 10
 
@@ -35,6 +35,7 @@ class Player:
         self.scenario = history.scenario
         self.topics = [f"topic{n}" for n in range(self.scenario.topics)]
         self.calls, self.takeovers = [], 0
+        self.timeout = IMPATIENT_TIMEOUT if self.scenario.impatient else PATIENT_TIMEOUT  # of the next client
         self.has_failed = asyncio.Event()  # a record of the current write
 
     @property
@@ -68,6 +69,8 @@ class Player:
     async def recover(self):
         """Whatever has happened, the client must store records again, unless it says that it has stopped."""
         await self.operate(Create(self.scenario.partitions or self.scenario.auto_create or 1))
+        self.timeout = PATIENT_TIMEOUT  # on a busy machine, one impatient client after another could stop
+
         while failures := (await self.write(Write(records=8))).failures:
             await asyncio.sleep(0.1)
             if self.scenario.producer != "unnamed" or any(call.error.stopped for call in failures):
@@ -84,10 +87,10 @@ class Player:
     async def open(self):
         name = "" if self.scenario.producer == "unnamed" else PRODUCER_NAME
         resume = self.scenario.producer == "resuming"
-        timeout = IMPATIENT_TIMEOUT if self.scenario.impatient else 10 * PATIENCE
+        options = {"url": self.proxy.url, "name": name, "resume": resume, "timeout": self.timeout}
 
         self.history.sessions.append(Session(first_state=len(self.history.states) - 1))
-        while error := await self.command("open", url=self.proxy.url, name=name, resume=resume, timeout=timeout):
+        while error := await self.command("open", **options):
             assert self.scenario.impatient, f"there is no client: {error}"  # Go claims its name at once
 
         if resume and self.history.records:

@@ -33,15 +33,17 @@ class Generator:
         partitions = self.one_of(1, 1, 2, 3, MANY_PARTITIONS, MANY_PARTITIONS, 20)
         is_wide = partitions >= MANY_PARTITIONS
         auto_create = self.one_of(0, 0, 0, 0, 1, 3)
+        impatient = self.dice.random() < 0.3
+        has_quota = self.dice.random() < 0.1 and not impatient  # its Retry-After is longer than such a client waits
         return Scenario(
             [],
             producer=self.one_of("unnamed", "unnamed", "unnamed", "unnamed", "named", "resuming"),
-            impatient=self.dice.random() < 0.3,
+            impatient=impatient,
             topics=self.one_of(1, 2) if is_wide else self.one_of(1, 1, 1, 2),
             partitions=self.one_of(partitions, 0) if auto_create else partitions,
             batch_bytes=self.one_of(1 << 20, 1 << 20, 1000) if is_wide else self.one_of(1 << 20, 2000, 1000, 1000),
             auto_create=auto_create,
-            quota=40 if self.dice.random() < 0.08 else 0,
+            quota=40 if has_quota else 0,
         )
 
     def scenario(self):
