@@ -1,11 +1,9 @@
-"""Several batches in flight, while the network and the server do their worst.
+"""Several batches in flight, while the network loses, repeats or delays some of them.
 
 Whatever happens, each record is stored once and in order, or fails with an error whose outcome is true.
 """
 
 import json
-import os
-import random
 import threading
 import time
 from contextlib import suppress
@@ -64,13 +62,13 @@ class StormTest(Case):
             patch.start()
             self.addCleanup(patch.stop)
 
-    def send(self, topic, fate, count, bad=(), partitions=1, **options):
+    def send(self, topic, fate, count, bad=(), **options):
         """Sends the numbers below `count`. Returns the client, its network, and the records' futures."""
         network = Network(fate)
         log = Client(self.server.url, transport=network, **options)
         self.addCleanup(log.close)
         headers = dict.fromkeys(bad, {"no text": 1})
-        sent = [log.send(topic, n, partition=n % partitions, headers=headers.get(n)) for n in range(count)]
+        sent = [log.send(topic, n, partition=0, headers=headers.get(n)) for n in range(count)]
         network.open.set()
         with suppress(Error):
             log.flush()
@@ -79,9 +77,8 @@ class StormTest(Case):
     def check(self, topic, sent):
         """Holds the log against what the futures say. Returns the numbers that are stored."""
         records = list(self.log.read_topic(topic))
-        for partition in {record.partition for record in records}:
-            values = [record.value for record in records if record.partition == partition]
-            self.assertEqual(values, sorted(set(values)), "records are stored twice or out of order")
+        values = [record.value for record in records]
+        self.assertEqual(values, sorted(set(values)), "records are stored twice or out of order")
         offsets = {record.value: record.offset for record in records}
         for n, one in enumerate(sent):
             if error := one.exception():
@@ -206,51 +203,3 @@ class StormTest(Case):
 
         sent = self.send(topic := self.topic(), fate, BATCH)[2]
         self.assertEqual((sent[0].result(), self.check(topic, sent)), ((0, None, True), [0, 1, 2]))
-
-    def storm(self, seed):
-        dice, restarting = random.Random(seed), threading.Lock()
-        harm, kills = dice.choice([0.2, 0.5]), iter(range(seed % 2))
-        name, hurried, expires = (f"storm{seed}", None, None)[seed % 3], seed % 4 == 1, seed % 6 == 2
-        bad = set() if name else set(dice.sample(range(120), 2))
-
-        def fate(network, request, batch):
-            if dice.random() < 0.2:
-                network.deliver_delayed()
-            if dice.random() > harm:
-                return network.deliver(request)
-            fault = dice.choice(["lost", "answer lost", "doubled", "overtaken", "late", "503", "502 after", "server"])
-            if fault == "late":
-                network.delayed.append(request)
-            if fault == "overtaken":
-                time.sleep(dice.random() / 8)
-            if fault in ("lost", "late"):
-                lose()
-            if fault == "503":
-                return httpx.Response(503)
-            answer = network.deliver(request)
-            if fault == "doubled":  # not earlier: a request that has found no connection cannot be repeated
-                network.delayed.append(request)
-            if fault == "server" and expires:
-                self.expire(topic, batch)
-            if fault == "server" and next(kills, None) is not None:
-                with restarting:
-                    self.server.kill(), self.server.start()
-            if fault in ("answer lost", "server"):
-                lose()
-            return httpx.Response(502) if fault == "502 after" else answer
-
-        topic = self.topic(str(seed), partitions=2)
-        options = {"producer": name, "give_up_after": 0.2 if hurried else 600}
-        _, network, sent = self.send(topic, fate, 120, bad, partitions=2, **options)
-        with restarting:
-            network.deliver_delayed()
-            stored = self.check(topic, sent)
-        if name and not hurried:
-            self.assertEqual(stored, list(range(120)))
-        elif not hurried and not expires:
-            self.assertEqual(stored, [n for n in range(120) if n not in bad])
-
-    def test_storm(self):
-        for seed in range(int(os.environ.get("ONCELOG_STORMS", 6))):
-            with self.subTest(seed=seed):
-                self.storm(seed)

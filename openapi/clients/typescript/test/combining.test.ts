@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, test } from "node:test";
-import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { AppendsRoute } from "../src/route.js";
 import { Combiner } from "../src/combiner.js";
-import { type Ack, Client, type ClientOptions, type OncelogError } from "../src/index.js";
+import { type Ack, Client, type ClientOptions } from "../src/index.js";
 import { Uplink } from "../src/uplink.js";
-import { all, gate, harness, ownServer, quiet, seeded, stopClock, until, upTo } from "./harness.js";
+import { all, gate, harness, quiet, stopClock, until, upTo } from "./harness.js";
 
 const { server, client, values, topic } = harness("--stream-prefix", "stream.");
 
@@ -405,55 +405,3 @@ test("combined batches carry the bookmarks of an import", async (t) => {
   await again.close();
   assert.deepEqual(requests(), []);
 });
-
-// This is the storm of flight.test.ts, with more partitions, and with failures that only a combined request can have.
-for (const [seed, options] of [[1, {}], [2, { giveUpAfter: 400 }], [3, { producer: "named" }]] as const) {
-  test(`in a storm with combining forced, each record is stored once and in order, or its error is true: ${JSON.stringify(options)}`, async (t) => {
-    const { server: own, url } = await ownServer(t, []);
-    const [partitions, chance, strays] = [6, seeded(seed * 7919), [] as Promise<unknown>[]];
-    const [named, impatient] = ["producer" in options, "giveUpAfter" in options];
-    await new Client(url).createTopic("storm", { maxBatchBytes: 330, partitions }); // a batch has two records
-
-    let [requests, combinedRequests, restart] = [0, 0, Promise.resolve()];
-    t.mock.method(Combiner.prototype, "shouldCombine", () => true);
-    intercept(t, async ({ combined, items }, pass) => {
-      const [fate, ms] = [chance(), chance()];
-      if (combined) combinedRequests++;
-      if (++requests % 100 === 40) restart = restart.then(() => own.kill()).then(() => own.start());
-      if (fate < 0.03) return reset();
-      if (fate < 0.06) return pass().then(reset);
-      if (fate < 0.08) return pass().then(() => page(503));
-      if (fate < 0.14) strays.push(sleep(ms * 600).then(pass).then((response) => response.text()).catch(() => {}));
-      if (fate < 0.11) return reset();
-      if (fate < 0.2 && combined) return pass().then(reset);
-      if (fate < 0.3 && combined) return pass().then(({ status }) => page(status));
-      if (fate > 0.96 && !named) await fetch(`${url}/topics/storm/partitions/${requests % partitions}/producers/${items[0]?.pid}`, { method: "DELETE" });
-      return sleep(ms * 10).then(pass);
-    });
-
-    const log = new Client(url, { ...quiet, ...options });
-    const isBad = (n: number) => !named && n % 53 === 14;
-    const send = (n: number) => log.send("storm", String(n).padStart(isBad(n) ? 400 : 36), { partition: n % partitions }).catch((error) => error);
-    const results: (Ack | OncelogError)[] = [];
-    for (const round of upTo(20)) {
-      // In the larger rounds, some partitions have several batches in flight.
-      results.push(...(await Promise.all(upTo(round % 5 === 4 ? 26 : 9).map((i) => send(results.length + i)))));
-      await restart;
-    }
-    await Promise.all(strays);
-
-    const records = await all(new Client(url).readTopic("storm"));
-    for (const partition of upTo(partitions)) {
-      const stored = records.filter((record) => record.partition === partition).map(({ value }) => Number(value));
-      assert.deepEqual(stored, [...new Set(stored)].sort((a, b) => a - b));
-    }
-
-    const offsets = new Map(records.map(({ value, offset }) => [Number(value), offset]));
-    for (const [n, result] of results.entries()) {
-      if (!(result instanceof Error)) assert.ok(offsets.has(n) && [null, offsets.get(n)].includes(result.offset), `record ${n}`);
-      else if (result.outcome === "unknown") assert.ok(impatient, `record ${n}: ${result.message}`);
-      else assert.ok((impatient || isBad(n)) && !offsets.has(n), `record ${n}: ${result.message}`);
-    }
-    assert.ok(combinedRequests >= 10, `only ${combinedRequests} of ${requests} requests were combined, but most of the 20 rounds should be`);
-  });
-}

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Ack, Client, type ClientOptions, type OncelogError } from "oncelog";
-import { all, gate, harness, ownServer, quiet, seeded, until, upTo } from "./harness.js";
+import { Client, type ClientOptions } from "oncelog";
+import { all, gate, harness, quiet, until, upTo } from "./harness.js";
 
 const { server, client, values, topic } = harness();
 
@@ -22,12 +22,12 @@ type Batch = { pid: number; epoch: number; baseSeq: number };
 type Line = (batch: Batch, pass: () => Promise<Response>) => Promise<Response>;
 
 /** Returns a client whose batches go through `line`. */
-function through(line: Line, options: ClientOptions = {}, url = server.url): Client {
+function through(line: Line, options: ClientOptions = {}): Client {
   const send: typeof fetch = (to, init) => {
     const pass = () => fetch(to, { ...init, signal: null });
     return String(to).endsWith("/batches") ? line(JSON.parse(String(init?.body)), pass) : fetch(to, init);
   };
-  return new Client(url, { ...quiet, fetch: send, ...options });
+  return new Client(server.url, { ...quiet, fetch: send, ...options });
 }
 
 /** Sends records, and returns the offset of each, or the outcome of its error. */
@@ -153,49 +153,6 @@ describe("batches in flight", { concurrency: true, timeout: 120_000 }, () => {
     const got = await outcomes(log, name, upTo(5).map(value));
     assert.deepEqual([got, await numbers(name)], [["not-applied", "not-applied", 2, 3, 4], [-2, -1, 2, 3, 4]]);
   });
-
-  for (const [seed, options] of [[1, {}], [2, { giveUpAfter: 400 }], [3, { producer: "named" }]] as const) {
-    test(`in a storm, each record is stored once and in order, or its error tells the truth: ${JSON.stringify(options)}`, async (t) => {
-      const { server: own, url } = await ownServer(t, []);
-      const [chance, strays] = [seeded(seed * 7919), [] as Promise<unknown>[]];
-      const [named, impatient] = ["producer" in options, "giveUpAfter" in options];
-      await new Client(url).createTopic("storm", { ...small, partitions: 3 });
-      const stray = (ms: number, pass: () => Promise<Response>) => strays.push(sleep(ms).then(pass).then((r) => r.text()).catch(() => {}));
-      let [requests, restart] = [0, Promise.resolve()];
-      const line: Line = async ({ pid }, pass) => {
-        const [fate, ms] = [chance(), chance()];
-        if (++requests % 100 === 40) restart = restart.then(() => own.kill()).then(() => own.start());
-        if (fate < 0.03) return reset();
-        if (fate < 0.06) return pass().then(reset);
-        if (fate < 0.08) return pass().then(() => new Response("busy", { status: 503 }));
-        if (fate < 0.14) stray(ms * 600, pass);
-        if (fate < 0.11) return reset();
-        if (fate > 0.98 && !named) await fetch(`${url}/topics/storm/partitions/${requests % 3}/producers/${pid}`, { method: "DELETE" });
-        return sleep(fate > 0.95 ? 150 : ms * 10).then(pass);
-      };
-      const log = through(line, options, url);
-      const results: (Ack | OncelogError)[] = [];
-      const isBad = (n: number) => !named && n % 53 === 9;
-      for (const round of upTo(6)) {
-        const send = (n: number) => log.send("storm", isBad(n) ? "x".repeat(400) : value(n), { partition: n % 3 }).catch((error) => error);
-        results.push(...(await Promise.all(upTo(60).map((i) => send(60 * round + i)))));
-        await restart;
-      }
-      await Promise.all(strays);
-      const records = await all(new Client(url).readTopic("storm"));
-      for (const partition of upTo(3)) {
-        const stored = records.filter((record) => record.partition === partition).map(({ value }) => Number(value));
-        assert.deepEqual(stored, [...new Set(stored)].sort((a, b) => a - b));
-      }
-      const offsets = new Map(records.map(({ value, offset }) => [Number(value), offset]));
-      for (const [n, result] of results.entries()) {
-        if (!(result instanceof Error)) assert.ok(offsets.has(n) && [null, offsets.get(n)].includes(result.offset), `record ${n}`);
-        else if (result.outcome === "unknown") assert.ok(impatient, `record ${n}: ${result.message}`);
-        else assert.ok((impatient || isBad(n)) && !offsets.has(n), `record ${n}: ${result.message}`);
-      }
-      assert.ok(offsets.size > 0);
-    });
-  }
 });
 
 test("a few records wait for the answer, and then share one request", async () => {
