@@ -58,8 +58,8 @@ var outputMu sync.Mutex
 func say(line object) {
 	outputMu.Lock()
 	defer outputMu.Unlock()
-	if json.NewEncoder(os.Stdout).Encode(line) != nil {
-		os.Exit(1)
+	if err := json.NewEncoder(os.Stdout).Encode(line); err != nil {
+		panic(err)
 	}
 }
 

@@ -18,7 +18,10 @@ def random_scenario(seed):
 
 
 class Generator:
-    """Strings episodes together. Each is a method that returns a few steps."""
+    """Builds a scenario from episodes. Each is a method that returns a few steps.
+
+    Wherever a choice is listed several times, it is that much more likely.
+    """
 
     def __init__(self, seed):
         self.dice = random.Random(seed)
@@ -57,7 +60,6 @@ class Generator:
         return replace(self.settings, steps=steps)
 
     def possible_episodes(self):
-        """An episode that is listed several times is that much more likely."""
         episodes = [self.storm, self.storm, self.outage, self.refusal, self.growth]
         episodes += [self.expiry] * 2 if self.settings.producer == "unnamed" else [self.takeover]
         if self.partitions >= MANY_PARTITIONS:
@@ -65,7 +67,7 @@ class Generator:
         if self.settings.impatient:
             episodes += [self.outage] * 8
 
-        # An import that cannot store its input as it began to, fails for good.
+        # An import repeats its input, so a lower limit or a topic with fewer partitions could make every run fail.
         if not self.resumes:
             episodes += [self.lower_limit]
         # A request that an impatient client has given up can arrive at any time, also in a topic that is created again.
@@ -152,7 +154,7 @@ class Generator:
         return [replace(write, target=self.one_of("writes", "writes", "writes", "all"), outage=fault)]
 
     def refusal(self):
-        """After the first refusal, a producer has a new epoch of which the server may not know yet."""
+        """A second refusal meets a producer with a new epoch, of which the server may not know yet."""
         faults = [*self.one_of([], [self.one_of(*LOSSES)]), self.dice.choice(REFUSALS)]
         return [replace(self.write(), faults=faults)] * self.one_of(1, 2)
 

@@ -17,7 +17,7 @@ SCENARIOS = {
     "too_large_after_a_lost_response": Scenario(
         [Write(), Write(large=[0], faults=["lose-response"], meanwhile=[LimitBody(1000)])],
     ),
-    # Nor does it prove anything that the server no longer knows the producer.
+    # The server then has no state for the producer, just as if the producer had never stored anything.
     "too_large_after_a_lost_response_and_expiry": Scenario(
         [Write(), Write(large=[0], faults=["lose-response"], meanwhile=[LimitBody(1000), Expire()])],
     ),
