@@ -158,7 +158,7 @@ func (d *driver) transact(ctx context.Context, records []record) {
 func (d *driver) run(ctx context.Context, c command) error {
 	switch c.Do {
 	case "open":
-		return d.open(c) //nolint:contextcheck // New takes no context.
+		return d.open(c)
 	case "write":
 		return d.write(ctx, c)
 	default:

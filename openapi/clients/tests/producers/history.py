@@ -62,7 +62,7 @@ class State(NamedTuple):
     """The server and the proxy after a step."""
 
     topics: dict[str, Topic]
-    size_limit: float  # the lowest of the proxy's and the topics'
+    body_limit: float  # of the proxy
     log: int  # the position of the current log in History.logs
     takeovers: int
 

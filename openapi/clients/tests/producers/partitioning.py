@@ -29,11 +29,13 @@ def possible_partition_counts(history, call):
     """Returns the counts that the client may believe the call's topic to have. See openapi/clients/README.md#sending.
 
     It keeps a count for minutes, which is longer than a scenario takes, or until a key's partition has been missing.
-    An import keeps that of its first run.
     """
     round, topic = call.round, call.record.topic
-    first = 0 if history.scenario.producer == "resuming" else _oldest_believable_state(round, topic)
-    return {state.topics[topic].partitions for state in history.states[first : round.last_state + 1]} - {0}
+    if history.scenario.producer == "resuming":
+        states = history.states  # it keeps the count of the first run that has stored anything, which may be any run
+    else:
+        states = history.states[_oldest_believable_state(round, topic) : round.last_state + 1]
+    return {state.topics[topic].partitions for state in states} - {0}
 
 
 def _oldest_believable_state(round, topic):

@@ -261,8 +261,7 @@ class Player:
     async def observe(self):
         """Asks the server, because a write can create a topic, and a rollback can undo any change."""
         topics = {name: await self.server.describe(name, self.scenario.auto_create) for name in self.topics}
-        size_limit = min(self.proxy.body_limit, *(topic.batch_bytes for topic in topics.values()))
-        self.history.states.append(State(topics, size_limit, len(self.history.logs), self.takeovers))
+        self.history.states.append(State(topics, self.proxy.body_limit, len(self.history.logs), self.takeovers))
 
     async def end_log(self):
         self.history.logs.append([stored for name in self.topics for stored in await self.server.read(name)])

@@ -1,5 +1,7 @@
 """The reasons for which the manual lets a record fail. Each function tells whether its reason applies to a call."""
 
+import math
+
 from partitioning import partition_of, possible_partition_counts
 
 OVERHEAD = 200  # bytes that a record's request may have besides the value
@@ -46,16 +48,17 @@ def too_large(history, call):
     is_transaction = call.round.write.method == "transaction"
     records = [other.record for other in call.round.calls if other.record.sender == call.record.sender]
     size = sum(len(record.value) + OVERHEAD for record in (records if is_transaction else [call.record]))
-    return _blames_size(call.error) and size > _lowest_limit(history, call)
+    return _blames_size(call.error) and size > min(_size_limits(history, call))
 
 
 def batch_too_large_after_a_loss(history, call):
     """docs/internals/go-client.md#records-that-are-refused: a batch that may be stored cannot be split.
 
-    A client makes such a batch only if it does not know the limit.
+    A client makes such a batch only if the proxy has a limit, or if that of the topic has changed.
     """
-    is_limit_new = _lowest_limit(history, call) < history.scenario.batch_bytes
-    return _blames_size(call.error) and is_limit_new and _may_be_stored(history, call)
+    has_proxy_limit = history.states[call.round.last_state].body_limit < math.inf
+    is_limit_unknown = has_proxy_limit or len(_size_limits(history, call)) > 1
+    return _blames_size(call.error) and is_limit_unknown and _may_be_stored(history, call)
 
 
 def missing_topic(history, call):
@@ -115,9 +118,10 @@ def _blames_size(error):
     return error.code == "too-large" or error.status == 413
 
 
-def _lowest_limit(history, call):
-    """A client may remember a limit that the topic no longer has."""
-    return min(state.size_limit for state in history.states_of_session_until(call.round))
+def _size_limits(history, call):
+    """Includes the earlier ones, because a client may remember a limit that the topic no longer has."""
+    states = history.states_of_session_until(call.round)
+    return {min(state.body_limit, topic.batch_bytes) for state in states for topic in state.topics.values()}
 
 
 def _highest_partition(history, call):
