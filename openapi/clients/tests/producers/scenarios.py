@@ -6,7 +6,7 @@ from steps import Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack,
 
 
 def _too_large_after_a_combined_request(fault):
-    write = Write(records=20, routing="partitions", large=[10, 15, 19], target="combined")
+    write = Write(records=20, routing="partitions", size=1500, target="combined")
     return Scenario([replace(write, faults=[fault], meanwhile=[LimitBatch(1000)])], partitions=20)
 
 
@@ -61,6 +61,8 @@ SCENARIOS = {
         impatient=True,
         batch_bytes=1000,
     ),
+    # Only a higher epoch keeps the late request from storing its record behind the later ones.
+    "record_arrives_after_later_ones": Scenario([Write(outage="late"), Write(), Write()], impatient=True),
     # The server's last sequence number is high enough for the lost batch, but belongs to the epoch before the refusal.
     "first_batch_of_an_epoch_is_lost_and_too_large": Scenario(
         [
@@ -76,6 +78,7 @@ SCENARIOS = {
         partitions=12,
     ),
     # The combined request has stored the batches. A client retries them after a pause, or sends them alone at once.
+    "too_large_after_a_combined_request_and_a_reset": _too_large_after_a_combined_request("lose-response"),
     "too_large_after_a_combined_request_and_a_502": _too_large_after_a_combined_request("502-after"),
     "too_large_after_a_combined_request_and_a_403": _too_large_after_a_combined_request("403-after"),
 }
