@@ -5,7 +5,7 @@ import random
 import socket
 
 # These are below the ports that the system hands out, and below those that the scripts in .ci use.
-TEST_PORTS = range(10_000, 28_000)
+TEST_PORTS = range(10_100, 28_000)  # fetch refuses to connect to port 10080
 
 
 @contextlib.contextmanager

@@ -4,11 +4,12 @@
     scenarios.py, random_scenarios.py   the scenarios
     runner.py, shrinker.py              play many of them, and shorten one that fails
     player.py                           plays one, with drivers.py, proxy.py and server_process.py
-    oracle.py, reasons.py               judge its history.py
+    oracle.py, reasons.py               judge its history (history.py)
 """
 
 import argparse
 import asyncio
+import signal
 import sys
 import tempfile
 
@@ -65,6 +66,7 @@ def main():
     if not (cases := choose_cases(options) * options.times):
         parser.error("no scenario has such a name")
 
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the servers' folders are removed
     with tempfile.TemporaryDirectory() as folder:
         commands = {client: command_for(client, folder) for client in {case.client for case in cases}}
         return 0 if asyncio.run(Runner(commands, options).run(cases)) else 1

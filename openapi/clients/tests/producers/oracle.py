@@ -39,7 +39,7 @@ def promise(page, text):
     return add
 
 
-class Places:
+class Locations:
     """Finds a record in the logs."""
 
     def __init__(self, history):
@@ -49,7 +49,7 @@ class Places:
                 self._found[stored.id].append((number, stored))
 
     def during(self, call):
-        """Returns its places in the logs that have existed while the call was under way."""
+        """Returns its locations in the logs that have existed while the call was under way."""
         logs = {state.log for state in self._history.states_during(call.round)}
         return [stored for number, stored in self._found[call.record.id] if number in logs]
 
@@ -59,8 +59,8 @@ class Places:
         return [stored for number, stored in self._found[call.record.id] if number >= first]
 
 
-def _list(places):
-    return ", ".join(map(str, places)) or "no place"
+def _list(locations):
+    return ", ".join(map(str, locations)) or "no offset"
 
 
 # What is stored
@@ -68,10 +68,10 @@ def _list(places):
 
 @promise("docs/guarantees.md", "an acknowledged record is stored, at the partition and offset of its acknowledgement")
 def lost(history):
-    places = Places(history)
+    locations = Locations(history)
     for call in history.calls:
-        if call.ack and not any(_is_at(call.ack, stored) for stored in places.during(call)):
-            yield f"{call} has got {call.ack}, but is at {_list(places.during(call))}"
+        if call.ack and not any(_is_at(call.ack, stored) for stored in locations.during(call)):
+            yield f"{call} has got {call.ack}, but is at {_list(locations.during(call))}"
 
 
 def _is_at(ack, stored):
@@ -120,12 +120,12 @@ def _sequence_of(history, call):
 
 @promise("docs/producers.md#choose-a-partition", "a record goes to the partition that it names, or to that of its key")
 def misplaced(history):
-    places = Places(history)
+    locations = Locations(history)
     for call in history.calls:
         allowed = _allowed_partitions(history, call)
-        for stored in places.during(call):
+        for stored in locations.during(call):
             if allowed is not None and stored.partition not in allowed:
-                yield f"{call} with the key {call.record.key} is at {stored}, and not in partition {allowed}"
+                yield f"{call} with the key {call.record.key} is at {stored}, want a partition of {sorted(allowed)}"
 
 
 def _allowed_partitions(history, call):
@@ -145,9 +145,9 @@ def _allowed_partitions(history, call):
 
 @promise("openapi/clients/README.md#named-producers", "an import spreads its keys as it did in its first run")
 def moved_key(history):
-    first_places = {}
+    first_locations = {}
     for stored in history.logs[-1] if history.scenario.producer == "resuming" else []:
-        first = first_places.setdefault((stored.topic, stored.key), stored)
+        first = first_locations.setdefault((stored.topic, stored.key), stored)
         if stored.key and stored.partition != first.partition:
             yield f"the key {stored.key} is at {first} and at {stored}"
 
@@ -170,7 +170,7 @@ def partial_transaction(history):
 def not_fenced(history):
     for round in history.rounds if history.scenario.producer != "unnamed" else []:
         if any(_has_lost_its_claim(history, earlier, round) for earlier in round.earlier_rounds):
-            yield from (f"{call} has got {call.ack}" for call in round.calls if call.ack)
+            yield from (f"{call} has got {call.ack} after a takeover" for call in round.calls if call.ack)
 
 
 def _has_lost_its_claim(history, earlier, round):
@@ -192,11 +192,11 @@ def invalid_result(history):
 
 @promise("openapi/clients/README.md#errors", "after the outcome not-applied, nothing is stored")
 def stored_but_not_applied(history):
-    places = Places(history)
+    locations = Locations(history)
     may_be_stored = {call.record.id for call in history.calls if call.ack or call.error.outcome == "unknown"}
     for call in history.calls:
-        if call.record.id not in may_be_stored and places.after(call):
-            yield f"{call} is at {_list(places.after(call))}, but has failed with {call.error}"
+        if call.record.id not in may_be_stored and locations.after(call):
+            yield f"{call} is at {_list(locations.after(call))}, but has failed with {call.error}"
 
 
 @promise("docs/producers.md#what-a-failure-means", "a record fails only for a reason that the manual gives")
@@ -223,4 +223,5 @@ def incomplete_import(history):
 def silent_stop(history):
     for session in history.sessions:
         if not session.has_warned_of_stop():
-            yield from (f"{call} has got {call.error}" for call in session.calls if call.error and call.error.stopped)
+            refused = [call for call in session.calls if call.error and call.error.stopped]
+            yield from (f"{call} has got {call.error}, but no warning was logged" for call in refused)

@@ -34,11 +34,11 @@ def possible_partition_counts(history, call):
     if history.scenario.producer == "resuming":
         states = history.states  # it keeps the count of the first run that has stored anything, which may be any run
     else:
-        states = history.states[_oldest_believable_state(round, topic) : round.last_state + 1]
+        states = history.states[_oldest_state_still_cached(round, topic) : round.last_state + 1]
     return {state.topics[topic].partitions for state in states} - {0}
 
 
-def _oldest_believable_state(round, topic):
+def _oldest_state_still_cached(round, topic):
     for earlier in reversed(round.earlier_rounds):
         if _has_missed_a_partition(earlier, topic):
             return earlier.first_state

@@ -143,9 +143,9 @@ class Player:
 
     async def start_combining(self, write):
         """A client combines batches only once it has probed that route, and not for a while after a failure."""
-        rehearsal = Write(write.records, routing=write.routing)
+        warm_up = Write(write.records, routing=write.routing)
         for _ in range(MAX_TRIES_TO_COMBINE):
-            round = await self.play_round(rehearsal, self.new_records(rehearsal))
+            round = await self.play_round(warm_up, self.new_records(warm_up))
             if round.traffic.combined or round.failures:
                 return
             await asyncio.sleep(0.15)
@@ -222,7 +222,7 @@ class Player:
 
     async def operate(self, *steps):
         async with self.proxy.paused():
-            await self.observe()  # a copy may just have created a topic
+            await self.observe()  # a delayed request may just have created a topic
             for step in steps:
                 await self.change(step)
                 await self.observe()

@@ -12,7 +12,7 @@ from line import proxy_page
 from messages import exchange, read_request
 from ports import reserved_port
 
-_PORT_THAT_FETCH_BLOCKS = 10080
+_CLOSE_TIMEOUT = 30  # seconds
 
 
 class Fault(NamedTuple):
@@ -69,13 +69,13 @@ class Traffic:
     """What the requests of one write have met."""
 
     def __init__(self):
-        self.is_disturbed = False  # some request has not simply got the server's verdict
+        self.is_disturbed = False  # some request has not simply got the server's verdict, or the proxy's 413
         self.is_refused = False  # the proxy has refused a request that the client has no alternative to
         self.combined = 0  # requests with the batches of several partitions
 
 
 class Proxy(contextlib.AsyncExitStack):
-    """A request that has arrived goes its way, even if its sender gives up in the meantime."""
+    """A request that has arrived is delivered, even if its sender gives up in the meantime."""
 
     def __init__(self, server, note):
         super().__init__()
@@ -85,8 +85,6 @@ class Proxy(contextlib.AsyncExitStack):
         self._server, self._note = server, note
 
         self._port = self.enter_context(reserved_port())
-        if self._port == _PORT_THAT_FETCH_BLOCKS:
-            self._port = self.enter_context(reserved_port())
         self.url = f"http://127.0.0.1:{self._port}"
         self._listener, self._connections = None, {}  # the writer of each connection's task
         self.push_async_callback(self._close)
@@ -111,7 +109,11 @@ class Proxy(contextlib.AsyncExitStack):
     async def _close(self):
         self._refuse_connections()
         self._is_open.set()
-        await asyncio.gather(*self._connections)
+        if self._connections:
+            # A request to a server that hangs would never end, and the hang would not be reported.
+            _, unfinished = await asyncio.wait(list(self._connections), timeout=_CLOSE_TIMEOUT)
+            for task in unfinished:
+                task.cancel()
 
     # What a scenario asks for
 
@@ -178,7 +180,7 @@ class Proxy(contextlib.AsyncExitStack):
     async def _handle(self, request, writer):
         name, fault = self._choose_fault(request)
         self.traffic.combined += _is_combined(request)
-        self.traffic.is_disturbed |= name != "pass"
+        self.traffic.is_disturbed |= name not in ("pass", "too large")
         self.traffic.is_refused |= name in REFUSALS and request.path != "/appends"
 
         await asyncio.sleep(fault.request_delay)

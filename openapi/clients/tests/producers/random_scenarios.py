@@ -101,11 +101,11 @@ class Generator:
             senders=self.one_of(1, 3),
         )
 
-    def deep_write(self):
+    def write_to_one_partition(self):
         """Returns a write with several batches for one partition, unless the topic allows large ones."""
         return replace(self.write(), method="send", records=self.one_of(12, 24), routing="one key", size=200)
 
-    def wide_write(self):
+    def write_to_many_partitions(self):
         """Returns a write with a small batch for each of many partitions."""
         records = self.partitions * self.settings.topics * self.one_of(1, 1, 2)
         return Write(
@@ -125,9 +125,9 @@ class Generator:
 
     def write_with_losses(self):
         if self.partitions >= MANY_PARTITIONS and self.dice.random() < 0.4:
-            return replace(self.wide_write(), faults=self.one_of([], [self.one_of(*LOSSES)]))
+            return replace(self.write_to_many_partitions(), faults=self.one_of([], [self.one_of(*LOSSES)]))
 
-        write = self.one_of(self.write(), self.deep_write())
+        write = self.one_of(self.write(), self.write_to_one_partition())
         return replace(write, faults=[self.one_of("twice", *LOSSES)] * self.one_of(1, 1, 2, 4))
 
     def around(self, *changes):
@@ -143,12 +143,12 @@ class Generator:
 
     def storm(self):
         faults = [self.one_of("pass", self.dice.choice(TEMPORARY_FAULTS)) for _ in range(self.one_of(4, 12, 24))]
-        write = self.one_of(self.write(), self.deep_write())
+        write = self.one_of(self.write(), self.write_to_one_partition())
         return [replace(write, target=self.one_of("writes", "writes", "all"), faults=faults)]
 
     def outage(self):
         """The later waves still have time left when an impatient client gives the first one up."""
-        write = self.one_of(self.write(), self.deep_write())
+        write = self.one_of(self.write(), self.write_to_one_partition())
         write = replace(write, waves=self.one_of(1, 2, 3), pause=self.one_of(0.15, 0.3))
         fault = self.one_of("refuse", *["504-after", "504-late"] * 2, *LOSSES)
         return [replace(write, target=self.one_of("writes", "writes", "writes", "all"), outage=fault)]
@@ -162,7 +162,7 @@ class Generator:
         """The changes make the server refuse only some batches, of the request itself or when they are retried."""
         fault = self.one_of(self.dice.choice(TEMPORARY_FAULTS), self.one_of("200-after", "403-after", "403"))
         changes = self.one_of([], [Expire(one_in=3)], [] if self.resumes else [LimitBatch(1000)])
-        return [replace(self.wide_write(), faults=self.one_of([], [fault], [fault]), meanwhile=changes)]
+        return [replace(self.write_to_many_partitions(), faults=self.one_of([], [fault], [fault]), meanwhile=changes)]
 
     def expiry(self):
         return self.around(Expire(self.one_of(1, 1, 2)))

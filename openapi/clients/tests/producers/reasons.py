@@ -27,9 +27,9 @@ def needless_failures(history):
 def follows_from(history, cause, call):
     """openapi/clients/README.md#errors: one failure can stop a producer, or leave the records behind it undecided."""
     if history.scenario.producer != "unnamed":
-        return True
+        return call.error.stopped or call.error.code in ("stopped", "undecided", cause.error.code)
     if call.error.stopped:
-        return cause.round.traffic.is_refused  # docs/go.md#errors: it has got no producer id
+        return False
     return call.round is cause.round and call.error.outcome == cause.error.outcome == "unknown"
 
 
@@ -39,7 +39,9 @@ def timed_out(history, call):
 
 
 def refused_by_proxy(history, call):
-    """docs/producers.md#what-a-failure-means"""
+    """docs/producers.md#what-a-failure-means: Go's Send retries such a batch instead."""
+    if history.client == "go" and call.round.write.method == "send":
+        return False
     return call.round.traffic.is_refused and call.error.code in ("foreign-answer", "undecided")
 
 

@@ -13,10 +13,11 @@ from history import History
 from oracle import Violation, judge
 from player import Hang, play
 from shrinker import shrink
-from steps import Scenario
+from steps import Scenario, Write
 
 COMMAND = "bash openapi/clients/tests/producers/run"
 MAX_FAILURES = 10  # after which the other cases are skipped, because each may take minutes to hang
+MIN_WRITES_TO_EXPECT_COMBINING = 3  # a single one may miss that route on a busy machine
 TRACE_LINES = 60  # of the shortest failure
 
 
@@ -50,7 +51,17 @@ class Runner:
         for client, totals in sorted(self.totals.items()):
             print(f"{client}: {', '.join(f'{count} {what}' for what, count in totals.items())}")
         print(f"{self.passed} of {len(cases)} scenarios passed ({time.monotonic() - began:.0f} s)")
-        return self.passed == len(cases)
+        return self.passed == len(cases) and self.has_reached_combining(cases)
+
+    def has_reached_combining(self, cases):
+        """A write that is meant for combined requests meets no fault if the client makes none, and would pass."""
+        for client, totals in self.totals.items():
+            steps = [step for case in cases if case.client == client for step in case.scenario.steps]
+            expected = sum(isinstance(step, Write) and step.target == "combined" for step in steps)
+            if expected >= MIN_WRITES_TO_EXPECT_COMBINING and not totals["combined requests"]:
+                print(f"FAIL  {client} has made no combined request in {expected} writes that were meant for them")
+                return False
+        return True
 
     async def check_all(self, cases):
         queues = [iter([case for case in cases if case.client == client]) for client in self.pools]
@@ -79,7 +90,9 @@ class Runner:
         self.totals[case.client].update(totals_of(result.history))
         if result.violations:
             self.failures.append(result)
-            print(f"FAIL  {case.client} {case.name}\n{indent(result.violations)}", flush=True)
+            repeat = f"To repeat it: {COMMAND} {case.client} {case.name.replace('seed ', '--seeds ')}"
+            hints = [] if self.options.scenario else [repeat]
+            print(f"FAIL  {case.client} {case.name}\n{indent([*result.violations, *hints])}", flush=True)
         else:
             self.passed += 1
 

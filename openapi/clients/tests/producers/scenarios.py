@@ -77,6 +77,22 @@ SCENARIOS = {
         topics=2,
         partitions=12,
     ),
+    # Later batches of each partition are in flight while its combined request meets one fault after another.
+    "batches_in_flight_behind_combined_requests": Scenario(
+        [
+            Write(
+                records=240,
+                routing="partitions",
+                size=200,
+                waves=3,
+                pause=0.005,
+                target="combined",
+                faults=["lose-response", "late", "502-after", "slow-request", "twice", "lose-request"],
+            ),
+        ],
+        partitions=12,
+        batch_bytes=1000,
+    ),
     # The combined request has stored the batches. A client retries them after a pause, or sends them alone at once.
     "too_large_after_a_combined_request_and_a_reset": _too_large_after_a_combined_request("lose-response"),
     "too_large_after_a_combined_request_and_a_502": _too_large_after_a_combined_request("502-after"),

@@ -15,14 +15,22 @@ from stage import kill
 
 # Many servers run at once, and idle threads and garbage collections would take much of their processor time.
 _ENVIRONMENT = {**os.environ, "GOMAXPROCS": "1", "GOGC": "400"}
-_MEMORY_DISK = "/dev/shm" if os.path.isdir("/dev/shm") else None  # a killed server loses nothing there either
+
+
+def _memory_disk():
+    """Returns a folder in memory, where a killed server loses nothing either, or None for the usual temporary one.
+
+    A container's /dev/shm is too small for the disk space that each server keeps free.
+    """
+    has_room = os.path.isdir("/dev/shm") and shutil.disk_usage("/dev/shm").free > 2 << 30
+    return "/dev/shm" if has_room and "TMPDIR" not in os.environ else None
 
 
 class Server(contextlib.AsyncExitStack):
     def __init__(self, *flags):
         super().__init__()
         self.port = self.enter_context(reserved_port())
-        self._folder = Path(self.enter_context(tempfile.TemporaryDirectory(dir=_MEMORY_DISK)))
+        self._folder = Path(self.enter_context(tempfile.TemporaryDirectory(dir=_memory_disk())))
         self._data, self._snapshot = self._folder / "data", self._folder / "snapshot"
         self._flags, self._process, self._restarting = flags, None, asyncio.Lock()
         self.push_async_callback(self._kill)

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 
 // These are below the ports that the system hands out, and below those that the scripts in .ci use.
-const FIRST_TEST_PORT = 10_000;
+const FIRST_TEST_PORT = 10_100; // fetch refuses to connect to port 10080
 const LAST_TEST_PORT = 27_999;
 
 export type Reservation = { port: number; release: () => void };
