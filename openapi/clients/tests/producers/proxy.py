@@ -69,7 +69,7 @@ class Traffic:
     """What the requests of one write have met."""
 
     def __init__(self):
-        self.is_disturbed = False  # some request has not simply got the server's verdict, or the proxy's 413
+        self.is_disturbed = False  # some request has not simply got a verdict
         self.is_refused = False  # the proxy has refused a request that the client has no alternative to
         self.combined = 0  # requests with the batches of several partitions
 
@@ -180,7 +180,9 @@ class Proxy(contextlib.AsyncExitStack):
     async def _handle(self, request, writer):
         name, fault = self._choose_fault(request)
         self.traffic.combined += _is_combined(request)
-        self.traffic.is_disturbed |= name not in ("pass", "too large")
+        # The clients take a proxy's 413 as a verdict only on a single batch, and not on a combined request.
+        has_verdict = name == "pass" or name == "too large" and not _is_combined(request)
+        self.traffic.is_disturbed |= not has_verdict
         self.traffic.is_refused |= name in REFUSALS and request.path != "/appends"
 
         await asyncio.sleep(fault.request_delay)
