@@ -18,10 +18,17 @@ func (p *Producer) stop(cause error) { p.cancel(cause) }
 //
 // The caller must hold no lock, because the log's handler may send its lines with this producer.
 func (p *Producer) warnOnceIfStopped() {
-	cause := p.errIfStopped()
-	if cause == nil || cause.Code == CodeClosed || p.isStopLogged.Swap(true) {
+	if cause := p.errIfStopped(); cause != nil && cause.Code != CodeClosed {
+		p.warnOnceOfStop(*cause)
+	}
+}
+
+// warnOnceOfStop logs the stop and closes p.stopLogged, unless another call has begun to do that.
+func (p *Producer) warnOnceOfStop(cause Error) {
+	if p.isLoggingStop.Swap(true) {
 		return
 	}
+	defer close(p.stopLogged)
 
 	cause.Outcome = "" // not-applied is true of later writes, but the failed one may be stored
 	log := p.client.warningLog()
@@ -29,7 +36,7 @@ func (p *Producer) warnOnceIfStopped() {
 		log = log.With(slog.String("name", p.cfg.name))
 	}
 	log.Warn("oncelog: the producer has stopped, and all later writes fail; fix the cause, and create a new producer",
-		slog.Any("error", cause))
+		slog.Any("error", &cause))
 }
 
 // errIfStopped returns the reason why the producer no longer accepts records, or nil if it still does. The error
