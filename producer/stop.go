@@ -25,7 +25,7 @@ func (p *Producer) warnOnceIfStopped() {
 
 // warnOnceOfStop logs the stop and closes p.stopLogged, unless another call has begun to do that.
 func (p *Producer) warnOnceOfStop(cause Error) {
-	if p.isLoggingStop.Swap(true) {
+	if p.hasBegunStopLog.Swap(true) {
 		return
 	}
 	defer close(p.stopLogged)

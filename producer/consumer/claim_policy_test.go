@@ -104,7 +104,7 @@ func TestClaimPolicy(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
 			h := newPolicyHistory(true)
-			h.onGateway = c.Gateway
+			h.isSerialOnGateway = c.Gateway
 			for i, step := range c.Steps {
 				if got := h.apply(step); got != nil && fmt.Sprint(got) != string(step.Want) {
 					t.Errorf("step %d: %s = %v, want %s", i+1, step.Call, got, step.Want)
