@@ -28,8 +28,7 @@ for (const refuser of ["server", "proxy"]) {
       // In the first topic it is a batch with others behind it, and in the second the proxy refuses its neighbours with it.
       for (const maxBatchBytes of refuser === "proxy" ? [100, 100_000] : [100]) {
         const [log, name] = [refusing(), await topic(`send-${refuser}-${afterLoss}-${maxBatchBytes}`, [], { maxBatchBytes })];
-        await log.send(name, 0);
-        const sent = [huge, 1, huge, 2, 3, 4, 5, 6];
+        const sent = [huge, 0, 1, huge, 2, 3, 4, 5, 6];
         const got = await Promise.all(sent.map((value) => log.send(name, value).then(({ offset }) => offset, ({ outcome }) => outcome)));
         assert.deepEqual([got, await values(name)], [sent.map((value) => (value === huge ? "not-applied" : value)), upTo(7)]);
       }
@@ -58,23 +57,11 @@ test("what was stored before a limit was lowered does not count as refused", asy
   assert.deepEqual(await values(out), [huge]);
 });
 
-for (const [maxBatchBytes, sent, want] of [
-  [100, [huge, 0, 1], ["unknown", 0, 1]],
-  [100_000, [0, huge, 1], [0, "not-applied", 1]],
-] as const) {
-  test(`a record of a partition's first batches that is too large after a lost request fails alone, as ${want.join()}`, async () => {
-    let attempts = 0;
-    const [log, name] = [through(() => (attempts++ === 0 ? reset() : tooLarge())), await topic(`first-${maxBatchBytes}`, [], { maxBatchBytes })];
-    const got = await Promise.all(sent.map((value) => log.send(name, value).then(({ offset }) => offset, ({ outcome }) => outcome)));
-    assert.deepEqual([got, await values(name)], [want, [0, 1]]);
-  });
-}
-
 for (const [n, { earlier, sent, want }] of [
   { earlier: [], sent: [huge], want: ["unknown"] },
   { earlier: [0], sent: [huge], want: ["unknown"] },
   { earlier: [], sent: [huge, 1, 2], want: ["unknown", "unknown", "unknown"] },
-  { earlier: [0], sent: [1, huge, 2], want: ["duplicate", "unknown", "unknown"] },
+  { earlier: [0], sent: [1, huge, 2], want: ["unknown", "unknown", "unknown"] },
 ].entries()) {
   test(`what was stored before a limit was lowered and the producer expired is neither refused nor repeated, case ${n + 1}`, async () => {
     const name = await topic(`lowered-and-expired-${n}`);
@@ -94,7 +81,7 @@ for (const [n, { earlier, sent, want }] of [
   });
 }
 
-test("the halves of a batch that may be stored keep their numbers when the clock jumps", async (t) => {
+test("a batch that may be stored is not repeated under a new id when the clock jumps", async (t) => {
   const [name, now] = [await topic("lowered-and-suspended"), Date.now];
   let attempts = 0;
   const log = through(async (pass) => {
@@ -108,6 +95,33 @@ test("the halves of a batch that may be stored keep their numbers when the clock
   await Promise.allSettled([1, huge, 2].map((value) => log.send(name, value)));
 
   assert.deepEqual((await values(name)).map((value) => (value === huge ? "huge" : value)), [1, "huge", 2]);
+});
+
+test("a batch that a proxy has repeated behind one that may be stored is not stored twice", async () => {
+  const name = await topic("lowered-and-repeated", [], { maxBatchBytes: 100_000 });
+  const sent = ["a".repeat(40_000), "b".repeat(20_000), "c".repeat(20_000)]; // each fills a batch
+  const earlyRefusal = gate();
+  let attempts = 0;
+  let repeatEarlyRequest: (() => Promise<Response>) | undefined;
+  const log = through(async (pass, body) => {
+    if (body.includes("bbbb") && !repeatEarlyRequest) {
+      repeatEarlyRequest = pass;
+      return pass().finally(earlyRefusal.open);
+    }
+    if (!body.includes("aaaa")) return pass();
+    if (attempts++ > 0) return tooLarge();
+
+    await earlyRefusal;
+    await pass();
+    await repeatEarlyRequest?.();
+    await expireProducers(server.url, name, 0);
+    return reset();
+  });
+
+  const got = await Promise.all(sent.map((value) => log.send(name, value).then(() => "stored", ({ outcome }) => outcome)));
+
+  const stored = (await values(name)).map((value) => String(value)[0]);
+  assert.deepEqual({ got, stored }, { got: ["unknown", "unknown", "stored"], stored: ["a", "b", "c"] });
 });
 
 test("uploads share a thin line without timing each other out, and fill a wide one", async (t) => {

@@ -122,8 +122,7 @@ class Lane {
     }
     /** Sends the oldest batch until it is stored, is refused, or has been tried for too long. */
     async #store(oldest) {
-        const mustKeepNumbers = this.#flight.some(({ first, mayBeStored }) => first || mayBeStored);
-        if (!mustKeepNumbers)
+        if (!this.#flight.some(({ first }) => first))
             await this.#identify();
         oldest.first ??= this.#send(oldest, []);
         this.#sendAhead();
@@ -199,12 +198,9 @@ class Lane {
     /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {
         const { records } = oldest;
-        let lookup;
         this.#expectsSuccess = false;
         if (error instanceof errors_js_1.OncelogError) {
             this.#warnOfLoss(error);
-            if (oldest.mayBeStored)
-                error.outcome = "unknown";
             const { code, problem } = error;
             if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
                 // The server has said how far the producer had come, and takes no more from it.
@@ -215,18 +211,14 @@ class Lane {
             // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
             if (oldest.first?.early && error.retryable && !identities_js_1.needsNewId.includes(code))
                 error.outcome = "unknown";
-            if ((0, errors_js_1.isTooLargeAfterLoss)(error))
-                lookup = await this.#lookUpOldest();
-            if (lookup === "missing")
+            if ((0, errors_js_1.isTooLargeAfterLoss)(error) && (await this.#isOldestMissing()))
                 error.outcome = "not-applied";
         }
-        const mayBeStored = lookup === "no state";
-        if (records.length === 1 || !(isBadContent(error) || mayBeStored))
-            return this.#abandon(oldest, error, lookup);
-        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them. If the
-        // producer has expired, the refusal of a half that is small enough says whether it is stored.
+        if (!isBadContent(error) || records.length === 1)
+            return this.#abandon(oldest, error);
+        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
         const half = records.length >> 1;
-        this.#flight.splice(0, 1, { records: records.slice(0, half), mayBeStored }, { records: records.slice(half), mayBeStored });
+        this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
     }
     /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
     #warnOfLoss(refusal) {
@@ -236,25 +228,31 @@ class Lane {
         if (kept !== undefined && kept < this.#nextSeq)
             (0, losses_js_1.reportLoss)(this.#identity, this.topic, this.partition, this.#nextSeq - kept);
     }
-    /** Asks the server whether the lane's sequence still ends before the oldest batch. */
-    async #lookUpOldest() {
+    /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
+    async #isOldestMissing() {
         if (!this.#identity)
-            return "may be stored";
+            return false;
         const { server } = this.#shared;
         const { pid, epoch } = this.#identity;
         const url = (0, server_js_1.path)("topics", this.topic, "partitions", this.partition, "producers", pid);
+        const endsBeforeOldest = (lastEpoch, lastSeq) => lastEpoch < epoch || (lastEpoch === epoch && lastSeq < this.#nextSeq);
         try {
             const stored = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
-            const isMissing = stored.epoch < epoch || (stored.epoch === epoch && stored.lastSeq < this.#nextSeq);
-            return isMissing ? "missing" : "may be stored";
+            return endsBeforeOldest(stored.epoch, stored.lastSeq);
         }
         catch (error) {
-            return (0, errors_js_1.hasAnyCode)(error, ["unknown-producer-id", "unknown-topic"]) ? "no state" : "may be stored";
+            if (!(error instanceof errors_js_1.OncelogError))
+                return false;
+            // An expired producer has no state, but may have stored the batch. The refusal then says how far it had come.
+            const { expiredAt, lastEpoch, lastSeq } = error.problem ?? {};
+            if (expiredAt)
+                return typeof lastEpoch === "number" && typeof lastSeq === "number" && endsBeforeOldest(lastEpoch, lastSeq);
+            return this.#nextSeq === 0 && (0, errors_js_1.hasAnyCode)(error, ["unknown-producer-id", "unknown-topic"]);
         }
     }
     /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
-    async #abandon(oldest, error, lookup) {
-        const ended = await this.#endStranded(error, lookup);
+    async #abandon(oldest, error) {
+        const ended = await this.#endStranded(error);
         this.#closed = (0, errors_js_1.hasCode)(error, "topic-closed");
         this.#endSequence(error);
         const mayRenumber = !this.#failure && ended.length === 0 && blamesNumbers(error);
@@ -287,10 +285,8 @@ class Lane {
     /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
     #endSequence(error) {
         const { ids } = this.#shared;
-        for (const batch of this.#flight) {
+        for (const batch of this.#flight)
             batch.first = undefined;
-            batch.mayBeStored = false;
-        }
         if (ids.name !== undefined)
             this.#failure ??= error; // a name has only one sequence
         else if ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions))
@@ -304,14 +300,10 @@ class Lane {
      * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
      * new numbers could store it twice, so it removes them from the flight and returns them.
      */
-    async #endStranded(error, lookup) {
+    async #endStranded(error) {
         const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
-        // The server stores nothing after a gap, which is at the oldest batch or, if that is in doubt, at a refused one behind it.
-        const [next] = behind;
-        const isNextRefused = next?.attempt && "error" in next.attempt && (0, errors_js_1.isRefusal)(next.attempt.error);
-        const hasGap = (0, errors_js_1.isRefusal)(error) || (lookup === "no state" && isNextRefused);
-        const mayBeStored = (attempt) => "answer" in attempt || !hasGap || ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
-        if (!behind.some(({ batch, attempt }) => (attempt ? mayBeStored(attempt) : batch.mayBeStored && !hasGap)))
+        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, identities_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
+        if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
             return [];
         this.#flight.length = 1;
         return behind;
