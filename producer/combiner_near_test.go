@@ -212,7 +212,15 @@ func TestBatchDoesNotWaitForItsPredecessorIfAProxyBlocksTheRoute(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.combiningProducer(16, 0)
 		w.setFaultsByOp(map[string]fault{"combined": {status: http.StatusForbidden}})
-		p.wantStoredAt(2, p.sendToEach("refused when combined"))
+
+		// Whether batches meet in a request depends on the scheduler, so one round may not be enough.
+		before := w.count("combined")
+		for offset := int64(2); w.count("combined") == before; offset++ {
+			if offset == 100 {
+				t.Fatal("got no combined request, want one for the proxy to refuse")
+			}
+			p.wantStoredAt(offset, p.sendToEach("refused when combined"))
+		}
 
 		w.delayResponses(50 * time.Millisecond)
 		if waited, _ := p.sendBehindABatchInFlight(func() {}); waited != 5*time.Millisecond {
