@@ -9,7 +9,7 @@ import (
 
 // The ports that tests reserve. They are below those that the system hands out to connections and to listeners on
 // port 0, and below those that the scripts in .ci use.
-const firstTestPort, lastTestPort = 10_000, 27_999
+const firstTestPort, lastTestPort = 10_100, 27_999 // fetch and browsers refuse to connect to port 10080
 
 // reserveAddress returns an address that stays reserved until the test ends, even while nothing listens on it. Without
 // that, another test could take the port while this one restarts its server.

@@ -50,7 +50,7 @@ def refusal(status: int, code: str, retry_after: int = 0) -> httpx.Response:
     return httpx.Response(status, json=problem, headers={"Retry-After": str(retry_after)})
 
 
-class StormTest(Case):
+class FlightTest(Case):
     def setUp(self):
         super().setUp()
         for name, value in {
@@ -89,8 +89,7 @@ class StormTest(Case):
         return sorted(offsets)
 
     def expire(self, topic, batch):
-        with suppress(httpx.TransportError):
-            self.log._server.http.delete(f"/topics/{topic}/partitions/0/producers/{batch['pid']}")
+        self.log._server.http.delete(f"/topics/{topic}/partitions/0/producers/{batch['pid']}")
 
     def test_five_in_flight_and_no_more(self):
         """The first answer is held until the four batches behind it are stored."""

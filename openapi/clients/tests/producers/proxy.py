@@ -181,7 +181,7 @@ class Proxy(contextlib.AsyncExitStack):
         name, fault = self._choose_fault(request)
         self.traffic.combined += _is_combined(request)
         # The clients take a proxy's 413 as a verdict only on a single batch, and not on a combined request.
-        has_verdict = name == "pass" or name == "too large" and not _is_combined(request)
+        has_verdict = name == "pass" or (name == "too large" and not _is_combined(request))
         self.traffic.is_disturbed |= not has_verdict
         self.traffic.is_refused |= name in REFUSALS and request.path != "/appends"
 
