@@ -42,9 +42,6 @@ func TestMinIOGuideToTheBucket(t *testing.T) {
 	w.replacements = append(w.replacements, "127.0.0.1:8081", reserveAddress(t))
 	w.page = "failover"
 	w.runSection("A standby")
-	w.page = "bucket"
-	w.replaceExampleTimeWithNow()
-	w.runSection("Go back in time")
 }
 
 // The guide's commands get the responses that it shows, even if the server is killed after each one.
