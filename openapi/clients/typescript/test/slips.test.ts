@@ -262,10 +262,13 @@ describe("what a handler returns", () => {
     ["work", "an error", () => new Error("declined"), /returned an error.*throw it/],
     ["transform", "an error", () => new Error("declined"), /returned an error/],
     ["work", "a list of promises", () => [Promise.resolve()], /list of promises.*Promise\.all/],
-    ["transform", "an object", ({ value }, _tx) => ({ value }), unsent],
-    ["transform", "a list of texts", async ({ value }, _tx) => [`${value}`], unsent],
+    ["transform", "an object, without taking tx", ({ value }) => ({ value }), unsent],
+    ["transform", "a list of texts, without taking tx", async ({ value }) => [`${value}`], unsent],
     ["transform", "a number, without taking tx", ({ value }) => Number(value) * 2, unsent],
     ["work", "an object", ({ value }) => ({ value })],
+    ["transform", "no results, without taking tx", ({ value }) => (value === 1 ? null : [undefined, false])],
+    ["transform", "a status, although it never sends", (_record, _tx) => "skipped"],
+    ["transform", "an object after a send through a rest parameter", ({ value }, ...[tx]) => (value === 1 ? tx.send("out", value) : { value })],
     ["transform", "false for a skipped record", ({ value }, tx) => value === 2 && tx.send("out", value)],
     ["transform", "a count of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : count++)],
     ["transform", "a set of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : skipped.add(value))],
@@ -283,15 +286,24 @@ describe("what a handler returns", () => {
     });
   }
 
-  test("a transform that keeps returning its results gets the warning while it runs", async (t) => {
-    const [assertWarnings, name] = [watchWarnings(t), await closedTopic(upTo(101))];
-    const handler: Handler = ({ value }, _tx) => {
-      if (value === 100) assertWarnings(unsent);
-      return { value };
-    };
+  test("a transform that sends rarely gets no warning", async (t) => {
+    const [assertWarnings, name, alerts] = [watchWarnings(t), await closedTopic(upTo(300)), await newTopic()];
 
-    await client().transform(name, "running", handler, { ...stoppable(), onError: (error) => assert.ifError(error) });
+    await client().transform(name, "rare", ({ value }, tx) => (value === 299 ? tx.send(alerts, value) : { changes: 1 }), stoppable());
+
+    assert.deepEqual(await values(alerts), [299]);
+    assertWarnings();
   });
+
+  for (const kind of ["work", "transform"] as const) {
+    test(`${kind} searches only the start of a long array`, async () => {
+      let reads = 0;
+      const long = Object.defineProperty(upTo(10_000).map(() => true), 9_999, { get: () => reads++ >= 0 });
+
+      await client()[kind](await closedTopic([1, 2]), "c", ({ value }) => (value === 1 ? long : [long]), stoppable());
+      assert.equal(reads, 0, `the array's last item was read ${reads} times, expected never`);
+    });
+  }
 
   test("a transaction warns of an error, but not of another value", async (t) => {
     const [assertWarnings, log] = [watchWarnings(t), client()];

@@ -137,14 +137,17 @@ class Client extends admin_js_1.Admin {
         (0, options_js_1.checkOptions)("transform", options);
         checkHandler(handler);
         const subject = `the handler of ${consumer}`;
-        const unsent = new returned_js_1.UnsentResults(subject, handler.length !== 1);
+        // A handler that takes the transaction may send rarely, as a filter does, so what it returns proves nothing.
+        let lacksTransaction = handler.length === 1;
         const handle = async (record) => {
             const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject);
-            unsent.noteCall(records.length, returned);
+            if (records.length > 0)
+                lacksTransaction = false; // `length` does not count rest parameters
+            if (lacksTransaction)
+                (0, returned_js_1.warnOfReturnedResult)(returned, subject);
             return records;
         };
-        await (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
-        unsent.warnIfAny();
+        return (0, worker_js_1.runWorkers)({ server: this.#server, writer: this.#writer, topics: this.#topics, topic, consumer, transforms: true }, handle, options);
     }
 }
 exports.Client = Client;
