@@ -1,6 +1,7 @@
 // The options that callers pass: which ones each method takes, and copies of them.
 import { kindOf, warnOnce } from "./slips.js";
 
+const clientOptions = new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]);
 const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
 const readerOptions = ["where", "contains", "follow", "raw", "signal"];
 const workerOptions = [
@@ -9,7 +10,7 @@ const workerOptions = [
 ];
 
 const optionsByMethod = {
-  "new Client": new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]),
+  "new Client": clientOptions,
   send: new Set(recordOptions),
   "tx.send": new Set(recordOptions),
   append: new Set(["idempotencyKey", ...recordOptions]),
@@ -57,7 +58,7 @@ export function checkOptions(method: keyof typeof optionsByMethod, options: unkn
   const given = options as Record<string, unknown>;
   for (const name in given) {
     const meant = accepted.has(name) ? undefined : meanings.get(name);
-    if (!meant || given[name] === undefined) continue;
+    if (!meant || isUnset(given[name])) continue;
 
     const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
     if (isFieldOfStoredRecord) continue;
@@ -65,14 +66,20 @@ export function checkOptions(method: keyof typeof optionsByMethod, options: unkn
     const right = meant.find((option) => accepted.has(option));
     if (right) {
       if (given[right] === undefined) warnOnce(`${method} ignores the option ${name}; call it ${right}`);
-    } else if (holdsOnlyOptions(given) || meant.includes("idempotencyKey")) {
+    } else if (method !== "new Client" && (holdsOnlyMethodOptions(given) || meant.includes("idempotencyKey"))) {
       warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
     }
   }
 }
 
-/** Any other object, such as a record or a program's configuration, also has other uses, so a method need not take all of it. */
-const holdsOnlyOptions = (given: object): boolean => Object.keys(given).every((name) => meanings.has(name));
+/** Programs leave an option out with any of these, as in `headers.get(name)` or `isKeyed && key`. */
+const isUnset = (value: unknown): boolean => value === undefined || value === null || value === false || value === "";
+
+/**
+ * Tells whether an object has nothing but the options of methods. Any other object, such as a record or the settings that a
+ * program passes to both `new Client` and `work`, has several uses, so a method need not take all of it.
+ */
+const holdsOnlyMethodOptions = (given: object): boolean => Object.keys(given).every((name) => meanings.has(name) && !clientOptions.has(name));
 
 function adviseOtherMethods(options: string[]): string {
   const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));

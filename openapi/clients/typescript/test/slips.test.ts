@@ -90,6 +90,22 @@ describe("options that would be ignored", () => {
     assertWarnings(/ send ignores the option idempotency_key/);
   });
 
+  test("another method's option that is not set is no slip", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+
+    for (const unset of [undefined, null, false, ""]) await log.send(name, 1, slip({ key: "a", "idempotency-key": unset, concurrency: unset }));
+    assertWarnings();
+  });
+
+  test("one object may hold the settings of a client and of its worker", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1])];
+
+    for (const settings of [{ giveUpAfter: 60_000, concurrency: 4, maxAttempts: 3 }, { leaseMs: 60_000 }]) {
+      await new Client(server.url, slip(settings)).work(name, "c", () => {}, settings);
+    }
+    assertWarnings();
+  });
+
   test("the index that Array.map passes is no slip, unlike another number", async (t) => {
     const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
 

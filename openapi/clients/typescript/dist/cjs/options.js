@@ -4,6 +4,7 @@ exports.checkOptions = checkOptions;
 exports.copyOptions = copyOptions;
 // The options that callers pass: which ones each method takes, and copies of them.
 const slips_js_1 = require("./slips.js");
+const clientOptions = new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]);
 const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
 const readerOptions = ["where", "contains", "follow", "raw", "signal"];
 const workerOptions = [
@@ -11,7 +12,7 @@ const workerOptions = [
     ...["raw", "signal", "onError", "onTrimmed", "onLeaseLost"],
 ];
 const optionsByMethod = {
-    "new Client": new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]),
+    "new Client": clientOptions,
     send: new Set(recordOptions),
     "tx.send": new Set(recordOptions),
     append: new Set(["idempotencyKey", ...recordOptions]),
@@ -56,7 +57,7 @@ function checkOptions(method, options, next) {
     const given = options;
     for (const name in given) {
         const meant = accepted.has(name) ? undefined : meanings.get(name);
-        if (!meant || given[name] === undefined)
+        if (!meant || isUnset(given[name]))
             continue;
         const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
         if (isFieldOfStoredRecord)
@@ -66,13 +67,18 @@ function checkOptions(method, options, next) {
             if (given[right] === undefined)
                 (0, slips_js_1.warnOnce)(`${method} ignores the option ${name}; call it ${right}`);
         }
-        else if (holdsOnlyOptions(given) || meant.includes("idempotencyKey")) {
+        else if (method !== "new Client" && (holdsOnlyMethodOptions(given) || meant.includes("idempotencyKey"))) {
             (0, slips_js_1.warnOnce)(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
         }
     }
 }
-/** Any other object, such as a record or a program's configuration, also has other uses, so a method need not take all of it. */
-const holdsOnlyOptions = (given) => Object.keys(given).every((name) => meanings.has(name));
+/** Programs leave an option out with any of these, as in `headers.get(name)` or `isKeyed && key`. */
+const isUnset = (value) => value === undefined || value === null || value === false || value === "";
+/**
+ * Tells whether an object has nothing but the options of methods. Any other object, such as a record or the settings that a
+ * program passes to both `new Client` and `work`, has several uses, so a method need not take all of it.
+ */
+const holdsOnlyMethodOptions = (given) => Object.keys(given).every((name) => meanings.has(name) && !clientOptions.has(name));
 function adviseOtherMethods(options) {
     const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));
     return `remove it, or use a method that takes it: ${methods.map(([method]) => method).join(", ")}`;
