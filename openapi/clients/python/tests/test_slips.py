@@ -100,12 +100,13 @@ class HandlerTest(Case):
             self.run_worker(lambda record: {"invoice": record.value}, kind=kind)
         self.assert_warns()
 
-    def test_transform_returns_its_result(self):
-        conversions = (lambda n: {"invoice": 1}), str, float, (lambda n: [{"invoice": n}]), (lambda n: object())
+    def test_transform_that_sends_nothing_may_return_any_value(self):
+        """A filter may see no matching record for days, and meanwhile return what its database has returned."""
+        conversions = (lambda n: {"row": 1}), str, float, (lambda n: [{"row": n}]), (lambda n: object())
         for convert, on_loop in itertools.product(conversions, [False, True]):
             with self.subTest(convert(1), on_loop=on_loop):
                 self.run_worker(lambda record, _, convert=convert: convert(record.value), on_loop, TRANSFORM)
-                self.assert_warns("pass it to tx.send")
+                self.assert_warns()
 
     def test_transform_may_filter(self):
         for handler in [
