@@ -364,6 +364,34 @@ class ExitTest(Program):
                 said = self.run_program(topic, HEAD, self.TASKS, code, f"{run}(start({write}, 2000))")
                 self.assertEqual(said.count("the event loop has ended"), 1, said)
 
+    def test_write_is_forgotten_after_its_loop_was_closed(self):
+        """A program that runs each job on a new loop would otherwise keep the value of every append."""
+        code = """
+            import gc, weakref
+            class Value(dict): pass
+            values, loops_closed = [], threading.Event()
+            log = AsyncClient(url, event_hooks={"request": [lambda _: loops_closed.wait(60)]})
+            async def job():
+                values.append(weakref.ref(value := Value()))
+                asyncio.create_task(log.append(topic, value))
+                await asyncio.sleep(0)
+
+            logging.getLogger("asyncio").disabled = True  # it reports the tasks that were still pending
+            for _ in range(5):
+                loop = asyncio.new_event_loop()
+                loop.run_until_complete(job())
+                loop.close()
+            loops_closed.set()
+            asyncio.run(log.close())
+
+            deadline = time.monotonic() + 30
+            while (kept := sum(value() is not None for value in values)) and time.monotonic() < deadline:
+                time.sleep(0.1), gc.collect()
+            assert not kept, f"{kept} of 5 values are still in memory, expected none"
+        """
+        said = self.run_program(topic := self.topic(), HEAD, code)
+        self.assertEqual((said, self.values(topic)), ("", [{}] * 5))
+
     def test_loop_may_end_during_a_handler(self):
         code = """
             async def main():
