@@ -12,7 +12,8 @@ import (
 )
 
 // A waitingLog stores each line with a producer, and waits for the result while it holds its lock, as the output of
-// package log does. The lock is a channel, so that virtual time goes on while a goroutine waits for it.
+// package log does. Its other methods take the lock too. The lock is a channel, so that virtual time goes on while a
+// goroutine waits for it.
 type waitingLog struct {
 	slog.Handler
 	producer *producer.Producer
@@ -20,8 +21,20 @@ type waitingLog struct {
 	lines    []string
 }
 
-func (l *waitingLog) Enabled(context.Context, slog.Level) bool { return true }
-func (l *waitingLog) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l *waitingLog) Enabled(context.Context, slog.Level) bool {
+	l.waitForLock()
+	return true
+}
+
+func (l *waitingLog) WithAttrs([]slog.Attr) slog.Handler {
+	l.waitForLock()
+	return l
+}
+
+func (l *waitingLog) waitForLock() {
+	l.lock <- struct{}{}
+	<-l.lock
+}
 
 func (l *waitingLog) Handle(_ context.Context, line slog.Record) error {
 	if strings.HasPrefix(line.Message, "oncelog:") {

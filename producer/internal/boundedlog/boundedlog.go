@@ -3,13 +3,16 @@
 // A log may store each line with a producer, and wait for the result while it holds its lock. If that producer logged
 // directly, it would deadlock: either the log waits for the goroutine that is logging, or the call that logs was made
 // by the log itself. Logging only in the background would lose the line if the program exits right afterwards.
+//
+// A log may take its lock in any method of its handler, so all of them are called in the goroutine that writes the line.
 package boundedlog
 
 import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync/atomic"
+	"slices"
+	"sync"
 	"time"
 )
 
@@ -22,56 +25,72 @@ const (
 
 // A Writer writes each line in a goroutine of its own. The zero value is ready to use, and safe for concurrent use.
 type Writer struct {
-	allWritten atomic.Pointer[chan struct{}] // closed when the newest line and all earlier ones are written
+	unwritten sync.Map // has a key for each line that is being written: a channel that is closed afterwards
 }
 
 // Logger returns a logger that writes to log, or to [slog.Default] if log is nil. If a line takes longer than
 // maxLineWait, the call returns, and the line is written later.
 func (w *Writer) Logger(log *slog.Logger) *slog.Logger {
-	return slog.New(handler{cmp.Or(log, slog.Default()).Handler(), w})
+	target := cmp.Or(log, slog.Default()).Handler()
+	if target == slog.DiscardHandler {
+		return slog.New(target) // so that a program without a log starts no goroutines for it
+	}
+	return slog.New(handler{w, func() slog.Handler { return target }})
 }
 
 // Flush waits for the lines that are still being written, so that a slow log gets them before the program exits.
 func (w *Writer) Flush() {
-	allWritten := w.allWritten.Load()
-	if allWritten == nil {
-		return
-	}
-
-	select {
-	case <-*allWritten:
-	case <-time.After(maxFlushWait):
-	}
-}
-
-type handler struct {
-	slog.Handler
-	writer *Writer
-}
-
-func (h handler) Handle(ctx context.Context, line slog.Record) error {
-	written, allWritten := make(chan error, 1), make(chan struct{})
-	earlierWritten := h.writer.allWritten.Swap(&allWritten)
-	go func() {
-		defer close(allWritten)
-		written <- h.Handler.Handle(ctx, line.Clone())
-		if earlierWritten != nil {
-			<-*earlierWritten
+	timeout := time.After(maxFlushWait)
+	for key := range w.unwritten.Range {
+		written, _ := key.(chan struct{})
+		select {
+		case <-written:
+		case <-timeout:
+			return
 		}
+	}
+}
+
+// run calls write in a new goroutine, and waits for it for at most maxLineWait.
+func (w *Writer) run(write func()) {
+	written := make(chan struct{})
+	w.unwritten.Store(written, nil)
+	go func() {
+		defer close(written)
+		defer w.unwritten.Delete(written)
+		write()
 	}()
 
 	select {
-	case err := <-written:
-		return err
+	case <-written:
 	case <-time.After(maxLineWait):
-		return nil
 	}
 }
 
+// A handler passes lines to the program's handler, and calls that only through [Writer.run].
+type handler struct {
+	writer *Writer
+	target func() slog.Handler // returns the program's handler, with the attributes and groups added so far
+}
+
+// Enabled accepts every level. Handle asks the program's handler instead.
+func (handler) Enabled(context.Context, slog.Level) bool { return true }
+
+func (h handler) Handle(ctx context.Context, line slog.Record) error {
+	line = line.Clone()
+	h.writer.run(func() {
+		if target := h.target(); target.Enabled(ctx, line.Level) {
+			_ = target.Handle(ctx, line) // slog.Logger would ignore the error too
+		}
+	})
+	return nil
+}
+
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return handler{h.Handler.WithAttrs(attrs), h.writer}
+	// A handler owns the slice that it gets, and may change it, so each line needs its own copy.
+	return handler{h.writer, func() slog.Handler { return h.target().WithAttrs(slices.Clone(attrs)) }}
 }
 
 func (h handler) WithGroup(name string) slog.Handler {
-	return handler{h.Handler.WithGroup(name), h.writer}
+	return handler{h.writer, func() slog.Handler { return h.target().WithGroup(name) }}
 }
