@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/internal/logtest"
 )
@@ -129,4 +130,33 @@ func TestExpiryAfterARollbackIsAGap(t *testing.T) {
 			t.Errorf("got resets for %v, want one for a gap", got)
 		}
 	})
+}
+
+// A record times out behind a proxy, so the producer learns of its expiry from a probe instead of an append.
+func TestProbeAfterAnExpiryReportsOnlyRealLosses(t *testing.T) {
+	for name, c := range map[string]struct {
+		kept int
+		want []string
+	}{
+		"all records are stored": {3, nil},
+		"after a rollback":       {2, []string{"partition=0 records=1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				log := logtest.Capture(t)
+				p := w.producer(shortTimeouts()...)
+				defer closeProducer(t, p)
+				sendToTwoPartitions(t, p, 3)
+				w.rollBackTo(c.kept)
+				w.expireInTwoPartitions()
+
+				w.setFaultsByOp(map[string]fault{"append": {status: http.StatusBadGateway}})
+				wantFailure(t, p.Send(t.Context(), rec("given up")), producer.CodeDeliveryTimeout, openapi.Unknown)
+				w.setFaults(nil)
+				wantOffset(t, p.Send(t.Context(), rec("next")), int64(c.kept), false)
+
+				log.Want(slices.Concat([]string{"keep failing", "succeed again"}, c.want)...)
+			})
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
 )
 
 // All three batches are stored, and their responses are lost. Before the retry, the size limit is lowered, and the
@@ -14,6 +15,7 @@ func TestBatchesBehindOneThatIsTooLargeAreNotRepeatedAfterAnExpiry(t *testing.T)
 	for acknowledged := range 2 {
 		t.Run(fmt.Sprint(acknowledged, " acknowledged"), func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
+				log := logtest.Capture(t)
 				p := w.producer()
 				defer closeProducer(t, p)
 				wantOffsets(t, sendAll(p, 0, acknowledged), 0)
@@ -43,6 +45,9 @@ func TestBatchesBehindOneThatIsTooLargeAreNotRepeatedAfterAnExpiry(t *testing.T)
 					t.Fatalf("before the expiry, the log had %q, want all records", stored)
 				}
 				w.wantLog(0, stored...)
+
+				time.Sleep(time.Minute)
+				log.Want()
 			})
 		})
 	}
