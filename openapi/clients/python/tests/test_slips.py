@@ -6,6 +6,7 @@ import math
 import threading
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
+from enum import Enum
 from http import HTTPStatus
 from unittest import mock
 from uuid import uuid4
@@ -255,6 +256,25 @@ class ArgumentTest(Case):
         log.delete_topic(topic)
         log.create_topic(topic)
         self.assertEqual(log.send(topic, "new").result(), Ack(0, 0, False))
+
+    def test_enum_member_with_two_names(self):
+        member = Enum("Topic", {"OUT": self.topic()}, type=str).OUT
+        self.log.create_topic("Topic.OUT")
+        for n in range(2):
+            self.log.send(member, n).result()
+        self.assert_warns(f'"Topic.OUT".*"{member.value}"')
+        self.assertEqual(self.values("Topic.OUT"), [0, 1], "the records of existing programs have moved")
+
+    def test_enum_member_with_one_name(self):
+        class Topic(str, Enum):
+            __str__ = str.__str__  # as in StrEnum, which Python 3.10 lacks
+            OUT = self.topic()
+
+        self.log.send(Topic.OUT, 0).result()
+        with self.log.transaction() as tx:
+            tx.send(Topic.OUT, 1)
+        self.assertEqual(self.values(Topic.OUT.value), [0, 1])
+        self.assert_warns()
 
     def test_topic_is_none(self):
         with self.assertCode("unknown-topic"):
