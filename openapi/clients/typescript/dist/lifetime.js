@@ -1,5 +1,5 @@
 // How a reader ends: at the last record, by an error, or because the program cancels it.
-import { abort, onAbort, reasonOf } from "./abort.js";
+import { abort, onAbort, reasonOf } from "./runtime/abort.js";
 import { warnOnce } from "./slips.js";
 const cancelled = new Error("the reader was cancelled");
 export class ReaderLifetime {

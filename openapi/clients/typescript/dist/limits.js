@@ -1,3 +1,4 @@
+// What a server can do. Older ones refuse or ignore the parameters that they do not know.
 import { OncelogError } from "./errors.js";
 export async function askLimits(server, deadline, signal) {
     const answer = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });

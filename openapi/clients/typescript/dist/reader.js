@@ -1,11 +1,11 @@
 // Reading a partition or a whole topic, page by page.
-import { throwIfAborted } from "./abort.js";
 import { formatCursor, parseCursor } from "./cursor.js";
 import { hasAnyCode, hasCode } from "./errors.js";
 import { ReaderLifetime } from "./lifetime.js";
 import { askLimits } from "./limits.js";
 import { copyOptions } from "./options.js";
 import { decode } from "./record.js";
+import { throwIfAborted } from "./runtime/abort.js";
 import { copyWhere, searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
 import { warnOfNonText } from "./slips.js";

@@ -2,7 +2,7 @@
 //
 // The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
 import { OncelogError } from "./errors.js";
-import type { Identities } from "./identities.js";
+import type { Identities } from "./producer/producer_id.js";
 import { type FenceHeader, path, type Server } from "./server.js";
 
 /** After this time, the client tries again if its claim was refused, or if a browser did not let it send the header. */

@@ -38,7 +38,7 @@ async function startSite(t: TestContext) {
   let page = "";
   const site = http.createServer(({ url = "" }, response) => {
     if (url.startsWith("/seen/")) site.emit("seen", decodeURIComponent(url.slice("/seen/".length)));
-    if (/^\/dist\/\w+\.js$/.test(url)) response.writeHead(200, { "Content-Type": "text/javascript" }).end(readFileSync(`.${url}`));
+    if (/^\/dist(\/\w+)+\.js$/.test(url)) response.writeHead(200, { "Content-Type": "text/javascript" }).end(readFileSync(`.${url}`));
     else response.writeHead(200, { "Content-Type": "text/html" }).end(page);
   });
   const origin = await listen(t, site);

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { AppendsRoute } from "../src/route.js";
-import { Combiner } from "../src/combiner.js";
+import { AppendsRoute } from "../src/producer/combiner_route.js";
+import { Combiner } from "../src/producer/combiner.js";
 import { type Ack, Client, type ClientOptions } from "../src/index.js";
-import { Uplink } from "../src/uplink.js";
+import { Uplink } from "../src/transport/uplink.js";
 import { all, gate, harness, quiet, stopClock, until, upTo } from "./harness.js";
 
 const { server, client, values, topic } = harness("--stream-prefix", "stream.");

@@ -1,7 +1,7 @@
 // The decisions of the claim policy. producer/consumer/claim_policy_test.go describes the fields of the shared cases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClaimPolicy, WriteTimes } from "../src/policy.js";
+import { ClaimPolicy, WriteTimes } from "../src/worker/claim_policy.js";
 import { projectFile, upTo } from "./harness.js";
 
 type Numbers = Record<"ms" | "count" | "partitions" | "first" | "held" | "bytes" | "freeCalls" | "maxRecords", number>;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
-import { Uplink } from "../src/uplink.js";
+import { Uplink } from "../src/transport/uplink.js";
 import { projectFile, stopClock, upTo } from "./harness.js";
 
 type Step = { after?: number; call: string; path: string; bytes: number; count: number; want?: boolean; inFlight?: Record<string, number> };

@@ -1,8 +1,8 @@
 // The cases that the windows of all languages pass.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatRanges, parseRanges } from "../src/ranges.js";
-import { Window } from "../src/window.js";
+import { formatRanges, parseRanges } from "../src/worker/ranges.js";
+import { Window } from "../src/worker/window.js";
 import { projectFile } from "./harness.js";
 
 type Step = { call: string; offset?: number; key?: string; accepted?: boolean; mayRetry?: boolean; times?: number; want?: unknown };

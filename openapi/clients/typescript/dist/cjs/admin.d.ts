@@ -1,4 +1,4 @@
-import type { Producer } from "./producer.js";
+import type { Producer } from "./producer/producer.js";
 import { type Start } from "./reader.js";
 import { type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";

@@ -1,11 +1,11 @@
 import { Admin } from "./admin.js";
-import { type Place } from "./identities.js";
-import { type ProducerOptions } from "./producer.js";
+import { type ProducerOptions } from "./producer/producer.js";
+import { type Place } from "./producer/producer_id.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";
 import { type ServerOptions } from "./server.js";
-import type { WorkOptions } from "./subscription.js";
 import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
+import type { WorkOptions } from "./worker/job.js";
 export interface ClientOptions extends ServerOptions, ProducerOptions {
     /** While the server is not taking records, `send` rejects those that would make more than this wait. Default: 32 MiB. */
     bufferBytes?: number;

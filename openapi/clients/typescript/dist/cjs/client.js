@@ -4,14 +4,14 @@ exports.Client = void 0;
 // The client that programs use.
 // biome-ignore-all lint/complexity/noArguments: a parameter for what Array.map adds would become part of the public types
 const admin_js_1 = require("./admin.js");
-const backlog_js_1 = require("./backlog.js");
 const errors_js_1 = require("./errors.js");
 const fence_js_1 = require("./fence.js");
 const generators_js_1 = require("./generators.js");
-const identities_js_1 = require("./identities.js");
 const options_js_1 = require("./options.js");
-const pool_js_1 = require("./pool.js");
-const producer_js_1 = require("./producer.js");
+const buffer_js_1 = require("./producer/buffer.js");
+const id_pool_js_1 = require("./producer/id_pool.js");
+const producer_js_1 = require("./producer/producer.js");
+const producer_id_js_1 = require("./producer/producer_id.js");
 const reader_js_1 = require("./reader.js");
 const record_js_1 = require("./record.js");
 const returned_js_1 = require("./returned.js");
@@ -19,7 +19,7 @@ const server_js_1 = require("./server.js");
 const slips_js_1 = require("./slips.js");
 const topics_js_1 = require("./topics.js");
 const transaction_js_1 = require("./transaction.js");
-const worker_js_1 = require("./worker.js");
+const worker_js_1 = require("./worker/worker.js");
 /** Sends and reads records. Use one client for the whole program. `T` is the type of values; it is not checked. */
 class Client extends admin_js_1.Admin {
     #server;
@@ -31,15 +31,15 @@ class Client extends admin_js_1.Admin {
         (0, options_js_1.checkOptions)("new Client", options);
         const server = new server_js_1.Server(url, options);
         const topics = new topics_js_1.Topics(server);
-        const backlog = new backlog_js_1.Backlog(server, options.bufferBytes);
-        const ids = new identities_js_1.Identities(server, options.producer);
+        const backlog = new buffer_js_1.Backlog(server, options.bufferBytes);
+        const ids = new producer_id_js_1.Identities(server, options.producer);
         const producer = new producer_js_1.Producer(server, topics, backlog, ids, options);
         super(server, topics, producer);
         this.#server = server;
         this.#backlog = backlog;
         this.#producer = producer;
         this.#topics = topics;
-        this.#writer = new transaction_js_1.Writer(server, topics, new pool_js_1.IdPool(server, ids), new fence_js_1.Fence(server, ids));
+        this.#writer = new transaction_js_1.Writer(server, topics, new id_pool_js_1.IdPool(server, ids), new fence_js_1.Fence(server, ids));
     }
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.

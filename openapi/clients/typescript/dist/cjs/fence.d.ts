@@ -1,4 +1,4 @@
-import type { Identities } from "./identities.js";
+import type { Identities } from "./producer/producer_id.js";
 import { type FenceHeader, type Server } from "./server.js";
 export declare class Fence {
     #private;

@@ -7,10 +7,10 @@ export type { PushChanges, PushSettings, RecordPosition, SourceChanges, SourceSe
 export type { components, paths } from "./api.js";
 export { Client, type ClientOptions } from "./client.js";
 export { OncelogError } from "./errors.js";
-export type { Place } from "./identities.js";
+export type { Place } from "./producer/producer_id.js";
 export type { ReadOptions, ReadTopicOptions, Start, TopicReader } from "./reader.js";
 export type { Ack, SendOptions, StoredRecord } from "./record.js";
 export type { SearchOptions, Where } from "./selection.js";
 export type { ServerOptions } from "./server.js";
-export type { WorkOptions } from "./subscription.js";
+export type { WorkOptions } from "./worker/job.js";
 export type { AppendEachOptions, AppendOptions, EachAck, Transaction } from "./transaction.js";

@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ReaderLifetime = void 0;
 // How a reader ends: at the last record, by an error, or because the program cancels it.
-const abort_js_1 = require("./abort.js");
+const abort_js_1 = require("./runtime/abort.js");
 const slips_js_1 = require("./slips.js");
 const cancelled = new Error("the reader was cancelled");
 class ReaderLifetime {

@@ -1,5 +1,5 @@
-import type { Deadline } from "./deadline.js";
 import type { Server } from "./server.js";
+import type { Deadline } from "./transport/deadline.js";
 export interface Limits {
     closesTopics: boolean;
     isGateway: boolean;

@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.askLimits = askLimits;
+// What a server can do. Older ones refuse or ignore the parameters that they do not know.
 const errors_js_1 = require("./errors.js");
 async function askLimits(server, deadline, signal) {
     const answer = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });

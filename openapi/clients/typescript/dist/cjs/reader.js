@@ -4,13 +4,13 @@ exports.recordsPath = exports.startText = exports.longPollMs = void 0;
 exports.readPartition = readPartition;
 exports.readTopic = readTopic;
 // Reading a partition or a whole topic, page by page.
-const abort_js_1 = require("./abort.js");
 const cursor_js_1 = require("./cursor.js");
 const errors_js_1 = require("./errors.js");
 const lifetime_js_1 = require("./lifetime.js");
 const limits_js_1 = require("./limits.js");
 const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
+const abort_js_1 = require("./runtime/abort.js");
 const selection_js_1 = require("./selection.js");
 const server_js_1 = require("./server.js");
 const slips_js_1 = require("./slips.js");

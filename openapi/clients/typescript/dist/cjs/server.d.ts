@@ -1,8 +1,8 @@
 import type { components } from "./api.js";
-import { type Deadline } from "./deadline.js";
 import { OncelogError } from "./errors.js";
-import { type TokenFunction } from "./token.js";
-import { Uplink } from "./uplink.js";
+import { type Deadline } from "./transport/deadline.js";
+import { type TokenFunction } from "./transport/token.js";
+import { Uplink } from "./transport/uplink.js";
 export type Schemas = components["schemas"];
 export interface ServerOptions {
     /**

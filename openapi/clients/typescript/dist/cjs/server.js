@@ -3,20 +3,19 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Server = exports.blamesARecord = exports.retryDelayMs = void 0;
 exports.path = path;
 exports.pause = pause;
-// Requests to the server, with retries.
-const abort_js_1 = require("./abort.js");
-const connect_js_1 = require("./connect.js");
-const deadline_js_1 = require("./deadline.js");
 const errors_js_1 = require("./errors.js");
-const exchange_js_1 = require("./exchange.js");
-const http1_js_1 = require("./http1.js");
 const json_js_1 = require("./json.js");
 const options_js_1 = require("./options.js");
-const pagehide_js_1 = require("./pagehide.js");
-const served_js_1 = require("./served.js");
+const abort_js_1 = require("./runtime/abort.js");
+const pagehide_js_1 = require("./runtime/pagehide.js");
 const slips_js_1 = require("./slips.js");
-const token_js_1 = require("./token.js");
-const uplink_js_1 = require("./uplink.js");
+const connect_js_1 = require("./transport/connect.js");
+const deadline_js_1 = require("./transport/deadline.js");
+const exchange_js_1 = require("./transport/exchange.js");
+const http1_js_1 = require("./transport/http1.js");
+const token_js_1 = require("./transport/token.js");
+const uplink_js_1 = require("./transport/uplink.js");
+const working_routes_js_1 = require("./transport/working_routes.js");
 function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
@@ -58,7 +57,7 @@ class Server {
     #headers = { "Content-Type": "application/json" };
     #tokens;
     #options;
-    #served = new served_js_1.ServedRoutes();
+    #served = new working_routes_js_1.ServedRoutes();
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
     #offersAppends = false;

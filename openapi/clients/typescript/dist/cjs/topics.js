@@ -2,10 +2,10 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Topics = exports.deletedTopic = void 0;
 // What a writer knows of its topics.
-const deadline_js_1 = require("./deadline.js");
 const errors_js_1 = require("./errors.js");
 const limits_js_1 = require("./limits.js");
 const server_js_1 = require("./server.js");
+const deadline_js_1 = require("./transport/deadline.js");
 /** For how long a topic counts as missing. Somebody may create it with another number of partitions. */
 const forecastMs = 1_000;
 /** After this time, it looks whether a topic has got more partitions. */

@@ -1,5 +1,5 @@
 import type { Fence } from "./fence.js";
-import type { IdPool } from "./pool.js";
+import type { IdPool } from "./producer/id_pool.js";
 import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
 import type { Topics } from "./topics.js";

@@ -1,0 +1,22 @@
+import { type Attempt, type Request, type Schemas, type Server } from "../server.js";
+export type Stored = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+/** A batch that has its sequence numbers. */
+export interface NumberedBatch {
+    topic: string;
+    partition: number;
+    baseSeq: number;
+    count: number;
+    /** Where and how the batch is sent alone. */
+    url: string;
+    request: Request & {
+        body: string;
+    };
+}
+export declare class Combiner {
+    #private;
+    constructor(server: Server);
+    /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
+    attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<Stored>>;
+    /** Tells whether the batches that are ready now should share requests. */
+    shouldCombine(): boolean;
+}

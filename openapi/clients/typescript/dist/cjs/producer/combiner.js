@@ -1,0 +1,167 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Combiner = void 0;
+// Sends the small batches of many partitions in one request, POST /appends.
+//
+// Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
+// partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
+// A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
+const errors_js_1 = require("../errors.js");
+const server_js_1 = require("../server.js");
+const combiner_route_js_1 = require("./combiner_route.js");
+const gather_js_1 = require("./gather.js");
+/** Fewer partitions gain little from sharing a request, and so are better off without sharing its failures. */
+const minBusyPartitions = 8;
+/** A larger batch is worth a request of its own. */
+const maxBatchChars = 16 << 10;
+/** Up to this size, the upload limiter does not queue a body behind large ones. */
+const maxBodyBytes = 64 << 10;
+/** The server's limit. */
+const maxItems = 256;
+const encoder = new TextEncoder();
+const bodyOf = (items) => `{"appends":[${items.join()}]}`;
+class Combiner {
+    #server;
+    #route;
+    /** The batches that have not been sent yet, by the URL of their partition. */
+    #gathered = new Map();
+    /** The number of partitions with a small batch whose first attempt has not ended. */
+    #busyPartitions = 0;
+    constructor(server) {
+        this.#server = server;
+        this.#route = new combiner_route_js_1.AppendsRoute(server, () => this.#busyPartitions === 0);
+    }
+    /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
+    attempt(batch, mayCombine) {
+        // A batch that overtook its predecessor would arrive out of order, so the predecessor leaves first.
+        const predecessor = this.#gathered.get(batch.url);
+        this.#gathered.delete(batch.url);
+        predecessor?.settle(this.#sendAlone(predecessor.batch));
+        const isCandidate = mayCombine && this.#server.offersAppends && batch.request.body.length <= maxBatchChars;
+        if (!isCandidate)
+            return this.#sendAlone(batch);
+        this.#busyPartitions++;
+        const result = new Promise((settle) => this.#gathered.set(batch.url, { batch, settle }));
+        if (this.#gathered.size === 1)
+            void this.#gatherAndSend();
+        return result.finally(() => this.#busyPartitions--);
+    }
+    /** Tells whether the batches that are ready now should share requests. */
+    shouldCombine() {
+        return this.#busyPartitions >= minBusyPartitions && this.#route.checkUsable();
+    }
+    async #gatherAndSend() {
+        await (0, gather_js_1.gather)(() => this.#gathered.size, maxItems);
+        // Callers that separate events wake up would otherwise never share a request, however busy the program is.
+        if (this.#gathered.size < minBusyPartitions && this.shouldCombine())
+            await (0, gather_js_1.handlePendingEvents)();
+        const gathered = [...this.#gathered.values()];
+        this.#gathered.clear();
+        if (gathered.length === 1 || !this.shouldCombine())
+            return this.#sendEachAlone(gathered);
+        for (const { items, body } of packRequests(gathered)) {
+            if (items.length > 1)
+                void this.#sendCombined(items, body);
+            else
+                this.#sendEachAlone(items);
+        }
+    }
+    async #sendCombined(items, body) {
+        const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
+        const result = await this.#server.attempt("POST", "/appends", request);
+        const acks = "answer" in result ? result.answer.appends : undefined;
+        if (acknowledgeAll(acks, items)) {
+            this.#route.noteSuccess();
+            for (const [index, answer] of acks.entries())
+                items[index]?.settle({ answer });
+            return;
+        }
+        const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
+        this.#route.noteFailure(error);
+        for (const [index, { batch, settle }] of items.entries()) {
+            const answer = findPartialAck(error, batch);
+            if (answer) {
+                settle({ answer });
+                continue;
+            }
+            const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
+            settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
+        }
+    }
+    /** Gets a batch a response of its own, because the failure of a combined request may concern another batch, or the route. */
+    async #resendAlone(batch, combinedOutcome) {
+        const result = await this.#sendAlone(batch);
+        // After "not-applied", the lane may send the records under new numbers, although the combined request has stored them.
+        if ("error" in result && (0, errors_js_1.isRefusal)(result.error) && !(0, server_js_1.blamesARecord)(result.error))
+            result.error.outcome = combinedOutcome;
+        return result;
+    }
+    #sendEachAlone(items) {
+        for (const { batch, settle } of items)
+            settle(this.#sendAlone(batch));
+    }
+    #sendAlone({ url, request }) {
+        return this.#server.attempt("POST", url, request);
+    }
+}
+exports.Combiner = Combiner;
+/** Divides batches into requests that keep to the limits. */
+function packRequests(gathered) {
+    const requests = [];
+    for (const item of gathered) {
+        const json = encodeItem(item.batch);
+        const bytes = encoder.encode(json).length + ",".length;
+        let last = requests.at(-1);
+        if (!last || last.items.length === maxItems || last.bytes + bytes > maxBodyBytes) {
+            last = { items: [], encoded: [], bytes: bodyOf([]).length };
+            requests.push(last);
+        }
+        last.items.push(item);
+        last.encoded.push(json);
+        last.bytes += bytes;
+    }
+    return requests.map(({ items, encoded }) => ({ items, body: bodyOf(encoded) }));
+}
+/** Adds to a batch's body the fields that its own request has in the path and in a header. */
+function encodeItem({ topic, partition, request: { body, bookmark } }) {
+    return `${JSON.stringify({ topic, partition, bookmark }).slice(0, -1)},${body.slice(1)}`;
+}
+/** Checks a response against its request. A misconfigured cache or proxy can return one that belongs to another request. */
+function acknowledgeAll(acks, items) {
+    return Array.isArray(acks) && acks.length === items.length && items.every(({ batch }, index) => acknowledges(acks[index], batch));
+}
+function acknowledges(ack, { topic, partition, baseSeq, count }) {
+    const isSameBatch = ack?.topic === topic && ack.partition === partition && ack.nextSeq === baseSeq + count;
+    if (!isSameBatch || typeof ack.duplicate !== "boolean")
+        return false;
+    if (ack.baseOffset === null)
+        return ack.duplicate;
+    return typeof ack.baseOffset === "number" && ack.lastOffset === ack.baseOffset + count - 1;
+}
+/** Returns the acknowledgement of a batch that the server has stored although others in its request have failed. */
+function findPartialAck(error, batch) {
+    const acks = error instanceof errors_js_1.OncelogError ? error.problem?.acks : undefined;
+    return Array.isArray(acks) ? acks.find((ack) => acknowledges(ack, batch)) : undefined;
+}
+/** Tells whether the server or the network is in trouble, so that a request for each batch would only add to it. */
+function needsBackoff(error) {
+    if (!(error instanceof errors_js_1.OncelogError) || !error.retryable)
+        return false;
+    return [0, 408, 429].includes(error.status) || (error.status >= 500 && error.status !== 501); // 501 refuses the route
+}
+/** Tells whether the error of a combined request shows that the item at an index was not stored. */
+function provesNotApplied(error, index) {
+    // A status alone proves nothing. Even 413 may be the server's verdict on one item, with a body that a proxy has replaced.
+    if (!(error instanceof errors_js_1.OncelogError) || error.code === "foreign-answer")
+        return false;
+    const refused = error.problem?.errors;
+    return error.outcome === "not-applied" || (Array.isArray(refused) && refused.some((item) => item?.pointer === `/appends/${index}`));
+}
+/** Each batch needs an error of its own, because its retries change the outcome. */
+function copyWithOutcome({ code, message, retryable, status, problem }, outcome) {
+    const ownProblem = problem && { ...problem, outcome };
+    delete ownProblem?.errors; // they point into the combined request
+    delete ownProblem?.acks;
+    const detail = message.slice(0, -` (${code})`.length); // the constructor adds the code again
+    return new errors_js_1.OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+}

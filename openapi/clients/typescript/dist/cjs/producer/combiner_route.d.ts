@@ -1,0 +1,11 @@
+import type { Server } from "../server.js";
+export declare class AppendsRoute {
+    #private;
+    /** `isIdle` tells whether the client has no batch that could take the route. */
+    constructor(server: Server, isIdle: () => boolean);
+    /** Tells whether batches may take the route now. If a probe is due, it starts one in the background. */
+    checkUsable(): boolean;
+    probe(): Promise<void>;
+    noteSuccess(): void;
+    noteFailure(error: unknown): void;
+}

@@ -1,0 +1,113 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Identities = exports.RestoreDetector = exports.needsNewId = exports.collisions = exports.start = void 0;
+// The producer ids under which a client numbers its records.
+const server_js_1 = require("../server.js");
+const deadline_js_1 = require("../transport/deadline.js");
+exports.start = { nextSeq: 0, lastOffset: null };
+/** These refusals mean that a copy of the program has used the producer id. */
+exports.collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+/** After these refusals, a producer without a name can go on under a new id. */
+exports.needsNewId = [...exports.collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
+/** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
+const longIdleMs = 300_000;
+const clockJumpMs = 1_000;
+/** Watches the clocks for signs that the program has been restored from a snapshot. */
+class RestoreDetector {
+    #last = { wall: Date.now(), steady: performance.now() };
+    /** Tells whether there may have been a restore since the last call. */
+    check() {
+        const [last, now] = [this.#last, { wall: Date.now(), steady: performance.now() }];
+        this.#last = now;
+        const idleMs = now.steady - last.steady;
+        return idleMs > longIdleMs || Math.abs(now.wall - last.wall - idleMs) > clockJumpMs;
+    }
+}
+exports.RestoreDetector = RestoreDetector;
+class Identities {
+    name;
+    /** A lane or a topic has gone, so the places from the claim may be out of date. */
+    placesAreStale = false;
+    /** The id and epoch that the claim of the name has returned; undefined until then. */
+    namedId;
+    #server;
+    #claim;
+    #copies = 0;
+    #restores = new RestoreDetector();
+    constructor(server, name) {
+        this.#server = server;
+        this.name = name;
+    }
+    /** Returns the id that lanes begin with. */
+    async current(deadline = this.#server.deadline()) {
+        const [claim, copies] = [this.#claimed(), this.#copies];
+        const { pid, epoch } = await claim.wait(deadline);
+        return { pid, epoch, claim, copies };
+    }
+    /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
+    offer(id) {
+        if (this.#claim || this.name !== undefined)
+            return false;
+        this.#claim = new deadline_js_1.SharedRequest(() => Promise.resolve(id));
+        return true;
+    }
+    /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+    async claimedPlaces() {
+        return (await this.#claimed().wait(this.#server.deadline())).partitions ?? [];
+    }
+    /** Returns where the sequence of a new lane begins. */
+    async place(topic, partition, deadline = this.#server.deadline()) {
+        if (this.name === undefined)
+            return exports.start;
+        let producer = await this.#claimed().wait(deadline);
+        if (this.placesAreStale) {
+            producer = await this.#server.call("GET", (0, server_js_1.path)("producers", this.name), { member: "pid", deadline });
+        }
+        const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
+        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : exports.start;
+    }
+    /**
+     * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
+     * take a record that equals the lane's first one for a retry, and would not store it.
+     */
+    giveUp({ claim }) {
+        if (this.#claim === claim)
+            this.#claim = undefined;
+    }
+    /**
+     * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
+     * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
+     * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+     */
+    isOwn(identity) {
+        this.checkForRestore();
+        return identity?.copies === this.#copies;
+    }
+    checkForRestore() {
+        if (this.#restores.check())
+            this.noteCopy();
+    }
+    /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+    noteCopy() {
+        if (this.name !== undefined)
+            return; // a name has only one id
+        this.#copies++;
+        this.#claim = undefined;
+    }
+    #claimed() {
+        if (!this.#claim) {
+            const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", (0, server_js_1.path)("producers", this.name)];
+            // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
+            const request = { member: "pid", prefer: "random-id" };
+            this.#claim = new deadline_js_1.SharedRequest((deadline) => this.#server.call(method, url, { ...request, deadline }));
+            this.#claim.result.then(({ pid, epoch }) => {
+                if (this.name !== undefined)
+                    this.namedId = { pid, epoch };
+            }, () => {
+                this.#claim = undefined;
+            });
+        }
+        return this.#claim;
+    }
+}
+exports.Identities = Identities;

@@ -1,0 +1,95 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.isFromNextJs = exports.silenceMs = void 0;
+exports.exchange = exchange;
+exports.unanswered = unanswered;
+// One request and its answer, with the fetch of any runtime.
+const errors_js_1 = require("../errors.js");
+const abort_js_1 = require("../runtime/abort.js");
+const process_js_1 = require("../runtime/process.js");
+/** How long the server may be silent. */
+exports.silenceMs = 30_000;
+/** Returns an answer with its whole body. One that is cut off counts as none. */
+async function exchange(send, url, init, { extraMs, signal }) {
+    const late = new AbortController();
+    const unlisten = (0, abort_js_1.onAbort)(signal, () => late.abort((0, abort_js_1.reasonOf)(signal)));
+    const giveUp = () => late.abort(new Error("no answer in time"));
+    let timer = setTimeout(giveUp, exports.silenceMs + extraMs);
+    try {
+        // With the default for redirects, fetch would turn a POST into a GET.
+        const answer = await send(url, { ...init, ...noCache(init), redirect: "manual", signal: late.signal });
+        const body = answer.body?.getReader?.();
+        if (!body)
+            return { answer, text: await answer.text() }; // node-fetch and React Native have no web streams
+        const decoder = new TextDecoder();
+        let text = "";
+        for (let part = await body.read(); !part.done; part = await body.read()) {
+            text += decoder.decode(part.value, { stream: true });
+            clearTimeout(timer);
+            timer = setTimeout(giveUp, exports.silenceMs); // for the next part: over a slow line, an answer may take longer
+        }
+        return { answer, text: text + decoder.decode() };
+    }
+    finally {
+        unlisten();
+        clearTimeout(timer);
+    }
+}
+/** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
+const usesBrowserFetch = () => !process_js_1.isProcess && "origin" in globalThis && "location" in globalThis;
+let cacheOptionSupport;
+/**
+ * Finds out what the runtime does with the option `cache`. Cloudflare Workers with an older compatibility date refuse any request
+ * that has it. React Native turns it into a query parameter, which the server refuses.
+ */
+function probeCacheOption() {
+    if (typeof Request === "undefined")
+        return "accepted";
+    try {
+        return String(new Request("http://localhost/", { cache: "no-store" }).url).includes("?") ? "changes-url" : "accepted";
+    }
+    catch {
+        return "refused";
+    }
+}
+/**
+ * The fetch of Next.js keeps answers unless it is told not to, so that a read would return old records. So may the HTTP
+ * caches of iOS and Android, which get a header instead of the option.
+ *
+ * A browser caches only GETs. For any other request, the option would just make Chromium repeat the CORS preflight.
+ */
+function noCache({ method, headers }) {
+    if (method !== "GET" && usesBrowserFetch())
+        return {};
+    cacheOptionSupport ??= probeCacheOption();
+    if (cacheOptionSupport === "changes-url")
+        return { headers: { ...headers, "Cache-Control": "no-cache, no-store" } };
+    return cacheOptionSupport === "accepted" ? { cache: "no-store" } : {};
+}
+/** What runtimes say, in a name, code or message, if no retry can help. The request has not left then. */
+const lasting = [
+    /\b[A-Z_]*CERT[A-Z_]*\b|UNABLE_TO_VERIFY_LEAF_SIGNATURE|invalid peer certificate/, // a certificate that is not trusted
+    /ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)|wrong version number|InvalidContentType|speak TLS/, // https to an http port
+    /NotCapable|Requires net access|ERR_ACCESS_DENIED/, // the permissions of Deno and Node.js
+    /bad port|Requests to port \d+ are blocked|unknown scheme|Url scheme|ERR_INVALID_(ARG_|URL)|UND_ERR_INVALID_ARG/, // fetch refuses the request
+    /Illegal invocation|instance ?of AbortSignal/, // a fetch that belongs to another object or realm
+    /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
+];
+/** What they say if there was no connection. */
+const unconnected = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
+/** With such an error, Next.js stops its attempt to render a page in advance. It has to get it back. */
+const isFromNextJs = (error) => typeof Object(error).digest === "string";
+exports.isFromNextJs = isFromNextJs;
+/** Returns the error for a request to the server at `base` that has failed with `error`. */
+function unanswered(base, error) {
+    const thrown = Object(error);
+    if ((0, exports.isFromNextJs)(error))
+        return error;
+    const { cause } = thrown;
+    // Some runtimes quote the URL, whose query may have a text that was searched for.
+    const reason = String(cause?.message?.trim() || cause?.code || thrown.message || error).replace(/(:\/\/[^\s?]*)\?[^\s)]*/g, "$1");
+    const signs = `${thrown.name} ${thrown.code} ${cause?.code} ${reason.replace(/\w+:\/\/\S*/g, "")}`;
+    const retryable = !lasting.some((pattern) => pattern.test(signs));
+    const outcome = !retryable || unconnected.test(signs) ? "not-applied" : "unknown";
+    return new errors_js_1.OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
+}

@@ -1,5 +1,0 @@
-import { type Handle, type Subscription, type WorkOptions } from "./subscription.js";
-/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
-export declare function runWorkers(target: Pick<Subscription, "server" | "writer" | "topics" | "topic" | "consumer"> & {
-    transforms: boolean;
-}, handle: Handle, options: WorkOptions): Promise<void>;

@@ -1,0 +1,56 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.checkDeadLetterTopic = checkDeadLetterTopic;
+exports.deadLetters = deadLetters;
+exports.reasonOf = reasonOf;
+// Dead letters: what a worker stores in place of a record that it gives up.
+const errors_js_1 = require("../errors.js");
+const record_js_1 = require("../record.js");
+const server_js_1 = require("../server.js");
+/**
+ * Throws if the topic is missing, and warns if the worker could not write to it. The first dead letter may come months
+ * after the start, and its refusal ends the worker.
+ */
+async function checkDeadLetterTopic(server, topic, signal) {
+    const warn = (cause) => console.warn(`this worker will stop at its first dead letter, because it cannot write to the topic ${topic}: ${cause}`);
+    const { closedAt } = await server.call("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline: Infinity, signal });
+    if (closedAt)
+        warn("the topic is closed");
+    try {
+        // Looking up an idempotency key needs the same rights as an append, and stores nothing.
+        await server.call("GET", (0, server_js_1.path)("topics", topic, "keys", "oncelog-probe"), { member: "partition", deadline: 0, signal });
+    }
+    catch (error) {
+        if ((0, errors_js_1.hasCode)(error, "forbidden"))
+            warn(error.message);
+    }
+}
+/**
+ * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
+ * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
+ * partition for ever. So the second has only them and the record key, and the third is as short as can be.
+ */
+function deadLetters(topic, record, origin, consumer, error) {
+    const { keyBase64, value, valueText, valueBase64, contentType } = record;
+    const key = keyBase64 === undefined ? record.key : (0, record_js_1.fromBase64)(keyBase64);
+    const added = { "oncelog-origin": origin, "oncelog-error": reasonOf(error, 1000), "oncelog-consumer": consumer };
+    const kept = record.headers.filter(({ name }) => !Object.hasOwn(added, name)).map(({ name, value }) => [name, value]);
+    const short = { ...added, "oncelog-omitted": "true" };
+    return [
+        (0, record_js_1.encode)(topic, valueText ?? (valueBase64 === undefined ? null : (0, record_js_1.fromBase64)(valueBase64)), {
+            key,
+            headers: [...kept, ...Object.entries(added)],
+            contentType: contentType ?? (value === undefined || value === null ? undefined : record_js_1.jsonType),
+        }),
+        (0, record_js_1.encode)(topic, new Uint8Array(), { key, headers: short }),
+        (0, record_js_1.encode)(topic, new Uint8Array(), { headers: { ...short, "oncelog-error": reasonOf(error, 100) } }),
+    ];
+}
+function reasonOf(error, maxLength) {
+    try {
+        return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");
+    }
+    catch {
+        return typeof error; // anything can be thrown, even an object that cannot be a string
+    }
+}

@@ -1,0 +1,82 @@
+import type { Start } from "../reader.js";
+import type { Outgoing, StoredRecord } from "../record.js";
+import type { Server } from "../server.js";
+import type { Topics } from "../topics.js";
+import type { Writer } from "../transaction.js";
+import type { WriteTimes } from "./claim_policy.js";
+import type { PageLimits } from "./page_limits.js";
+export interface WorkOptions {
+    /** Where a new consumer starts. Default: "earliest". */
+    from?: Start;
+    /**
+     * How many calls of the handler may run at the same time, from 1 to 256, and only in `work`. Above 1, only records with
+     * the same record key are in order. Default: 1.
+     */
+    concurrency?: number;
+    /** How many partitions are handled at the same time. Default: 1. */
+    workers?: number;
+    /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default, also for "": random. */
+    member?: string;
+    /** How long after a crash others get the worker's partition, from 1 second to 1 hour. Default: 30 000. */
+    leaseMs?: number;
+    /** The most records that are committed at once, and so may come again after a crash, also on a gateway. Default: 1000. */
+    maxRecords?: number;
+    /** The wait after a record's first failure. It doubles up to a minute. Default: 1000. */
+    retryDelayMs?: number;
+    /** Where a record goes after `maxAttempts` failures. Without it, the record is tried for ever. */
+    deadLetterTopic?: string;
+    /** Default: 10. */
+    maxAttempts?: number;
+    /** Also give the handler each value's bytes, in `raw`. */
+    raw?: boolean;
+    /** Stops the workers after their current records. With it, they do not listen to Ctrl-C. */
+    signal?: AbortSignal;
+    /** Called for each failed attempt. Default: console.warn. */
+    onError?: (error: unknown, record: StoredRecord, attempt: number) => void;
+    /** Called if retention has deleted records before they were done. Default: console.warn. */
+    onTrimmed?: (partition: number, records: number) => void;
+    /** Called if a commit is fenced or its outcome is unknown, so that records may come again. Default: console.warn. */
+    onLeaseLost?: (partition: number, error: Error) => void;
+}
+/** The options that workers read while they run. */
+export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
+/** Handles a record, and returns the records to store with its commit. */
+export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
+export interface Subscription {
+    server: Server;
+    writer: Writer;
+    topics: Topics;
+    topic: string;
+    consumer: string;
+    handle: Handle;
+    options: Pick<WorkOptions, (typeof retainedOptions)[number]>;
+    claim: {
+        from: string;
+        ttlMs: number;
+        values?: "both";
+        untilClosed?: true;
+    };
+    /** The program has chosen the member's name, so an earlier run may have left leases under it. */
+    isNamed: boolean;
+    maxRecords: number;
+    retryDelayMs: number;
+    pageLimits: PageLimits;
+    writeTimes: WriteTimes;
+    /** The server keeps its records in Kafka. */
+    onGateway?: boolean;
+    /** The server checks a cursor in commits; those before oncelog 0.9 refuse one. */
+    commitsWithin?: boolean;
+    /** The server accepts `keep` in claims and `after` in commits; those before oncelog 0.10 refuse them. */
+    takesPositions?: boolean;
+    /** The server accepts `release` in claims; those before oncelog 0.15 refuse it. The first refusal turns this off. */
+    releasesByGeneration?: boolean;
+    /** How many ranges the server stores with a position; undefined before oncelog 0.8. */
+    maxDoneRanges?: number | undefined;
+    stop: AbortSignal;
+    /** Stops all workers. */
+    halt: () => void;
+    /** Stops all workers, whose call then throws the first such error. */
+    fail: (error: unknown) => void;
+    onTrimmed: (partition: number, records: number) => void;
+    onLeaseLost: (partition: number, error: Error) => void;
+}

@@ -1,0 +1,171 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.ConcurrentWorker = void 0;
+// The loop of a worker with a concurrency above 1: it claims partitions, and shares its places among them.
+const abort_js_1 = require("../runtime/abort.js");
+const claim_js_1 = require("./claim.js");
+const claim_policy_js_1 = require("./claim_policy.js");
+const commit_js_1 = require("./commit.js");
+const condition_js_1 = require("./condition.js");
+const handover_js_1 = require("./handover.js");
+const pool_commits_js_1 = require("./pool_commits.js");
+const pool_partition_js_1 = require("./pool_partition.js");
+/** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
+const claimEveryMs = 10_000;
+/** After it has spared a partition, a worker without a free place does not claim for so long, or it would take that one back. */
+const claimPauseMs = 1_000;
+const claimRecords = 500;
+const smallPageRecords = 32;
+/**
+ * Tells whether a page of a full response is worth no further read. The server stops leasing at the partition that fills the
+ * response, so small pages before that one are rarely cut, and a later claim brings any rest. Reading hundreds of such
+ * partitions would take so long that the next response is full too, and a worker that fell behind once would stay behind.
+ */
+const isProbablyWhole = (one, all) => one !== all.at(-1) && one.claim.records.length < smallPageRecords && !one.claim.done;
+class ConcurrentWorker {
+    of;
+    leases;
+    saver;
+    #commits;
+    #turns;
+    #bell = new condition_js_1.Bell();
+    /** Each with the end of its run. The one that has waited longest for a place is first. */
+    #held = new Map();
+    #places;
+    #free;
+    #retrying = 0;
+    /** When a call last began. */
+    #lastStartAt = 0;
+    /** When a partition last had an open record. */
+    #lastRecordAt = 0;
+    #sparedAt = -Infinity;
+    /** It is random, so that no sender can choose keys that wait for another's. */
+    #seed = Math.floor(Math.random() * 2 ** 32);
+    constructor(of, name, concurrency) {
+        this.of = of;
+        this.leases = new claim_js_1.Leases(of, name);
+        this.#commits = new commit_js_1.Commits(of, this.leases);
+        this.saver = new pool_commits_js_1.Saver(of, this.#commits, this.offer);
+        this.#turns = new handover_js_1.Turns(this.leases);
+        this.#free = this.#places = concurrency;
+    }
+    async run() {
+        const unlisten = (0, abort_js_1.onAbort)(this.of.stop, () => this.#bell.ring());
+        const reviews = setInterval(() => this.#review(), claim_policy_js_1.busyMs);
+        await this.#claimOn().catch(this.of.fail);
+        clearInterval(reviews);
+        unlisten();
+        await Promise.all(this.#held.values());
+        await this.saver.close();
+        await this.#commits.close();
+        await this.leases.close();
+    }
+    /** Fills the free places, from one partition after the other. */
+    offer = () => {
+        // A partition that starts an attempt moves to the end of the map, where the loop meets it again.
+        for (const [partition, run] of this.#held) {
+            if (this.#free === 0)
+                return;
+            // Retries take at most half of the places, so that failing records leave room for the others.
+            const call = partition.start(this.#retrying < Math.max(1, this.#places >> 1));
+            if (!call)
+                continue;
+            const retries = call.retry ? 1 : 0;
+            this.#free--;
+            this.#retrying += retries;
+            this.#lastStartAt = this.#lastRecordAt = call.began;
+            this.#held.delete(partition);
+            this.#held.set(partition, run);
+            call.ended.then(() => {
+                this.#free++;
+                this.#retrying -= retries;
+                const ms = performance.now() - call.began;
+                this.#turns.noteCall(ms);
+                this.leases.policy.noteHandlerTime(ms);
+                this.offer();
+            });
+        }
+        if (this.#free > 0)
+            this.#bell.ring();
+    };
+    /** Returns 53 bits. Two keys with one hash merely wait for each other. */
+    hash(key) {
+        let [low, high] = [this.#seed, ~this.#seed];
+        for (let i = 0; i < key.length; i++) {
+            low = Math.imul(low ^ key.charCodeAt(i), 0x9e3779b1);
+            high = Math.imul(high ^ key.charCodeAt(i), 0x85ebca6b);
+            low ^= low >>> 15;
+            high ^= high >>> 13;
+        }
+        return (high >>> 11) * 2 ** 32 + (low >>> 0);
+    }
+    async #claimOn() {
+        const { stop } = this.of;
+        const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
+        const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
+        while (!stop.aborted) {
+            const waitMs = this.#free > 0 ? claim_js_1.claimWaitMs : 0; // new work should rather go to a program that has a place for it
+            const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
+            for (const one of claimed)
+                this.#hold({ ...one, atEnd: one.atEnd || isProbablyWhole(one, claimed) });
+            this.offer();
+            // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
+            if (claimed.length > 1)
+                await this.#bell.until(() => stop.aborted || this.#free === this.#places, 1);
+            await this.#bell.until(() => stop.aborted || this.#free > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
+        }
+    }
+    #hold(claimed) {
+        const earlier = [...this.#held.keys()].filter(({ lease }) => lease.partition === claimed.lease.partition);
+        const partition = new pool_partition_js_1.Partition(this, claimed, earlier.flatMap(({ calls }) => [...calls]));
+        const run = partition.run().catch(this.of.fail);
+        this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
+    }
+    /** Tells whether a partition was claimed with others for a handler that has since turned too slow to get to it. */
+    #isSurplus({ lease, calls, window, unstartedSince = Infinity }, isBusy) {
+        // The next holder would count the attempts of a failing record from 1 again.
+        if (!lease.isShared || this.#free > 0 || calls.size > 0 || window.failing > 0)
+            return false;
+        return isBusy || performance.now() > unstartedSince + claim_policy_js_1.busyMs;
+    }
+    /**
+     * Tells whether a partition that was claimed with others should be drained before its turn ends. That is so if it waits for a
+     * place, while the other waiting partitions have two records for each place.
+     */
+    #canSpare(partition, held) {
+        const waitsForPlace = ({ active, window }) => this.#free === 0 && active && window.canTake(false);
+        if (!partition.lease.isShared || !waitsForPlace(partition) || !this.leases.policy.sharesBacklogEarly())
+            return false;
+        const waiting = held.filter((other) => other !== partition && waitsForPlace(other));
+        return waiting.reduce((records, { window }) => records + window.length, 0) >= 2 * this.#places;
+    }
+    /** Decides which partitions to give back. */
+    #review() {
+        const now = performance.now();
+        const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
+        if (held.some(({ window }) => window.length > 0))
+            this.#lastRecordAt = now;
+        const isBusy = this.#free === 0 && now > this.#lastStartAt + claim_policy_js_1.busyMs;
+        const kept = isBusy || now > this.#lastRecordAt + claim_policy_js_1.keepMs || !this.leases.keepsIdle ? 0 : this.leases.policy.maxKept;
+        for (const partition of held.filter(({ idle }) => idle).slice(kept))
+            partition.leave();
+        try {
+            for (const partition of held) {
+                if (this.#isSurplus(partition, isBusy) || this.leases.blocksOthers(partition.lease))
+                    partition.leave();
+                const canSpare = this.#canSpare(partition, held);
+                this.#turns.review(partition, held, canSpare);
+                if (canSpare && partition.draining)
+                    this.#sparedAt = now;
+                partition.pages.dropOld();
+                partition.reportTrimmed();
+            }
+        }
+        catch (error) {
+            this.of.fail(error); // from `onTrimmed`
+        }
+        this.offer();
+        this.#bell.ring();
+    }
+}
+exports.ConcurrentWorker = ConcurrentWorker;

@@ -1,0 +1,283 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.Partition = void 0;
+// A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
+const errors_js_1 = require("../errors.js");
+const record_js_1 = require("../record.js");
+const abort_js_1 = require("../runtime/abort.js");
+const server_js_1 = require("../server.js");
+const claim_js_1 = require("./claim.js");
+const condition_js_1 = require("./condition.js");
+const failures_js_1 = require("./failures.js");
+const pages_js_1 = require("./pages.js");
+const ranges_js_1 = require("./ranges.js");
+const window_js_1 = require("./window.js");
+/** The time between two attempts while the window is braked. */
+const brakeMs = 1_000;
+/** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
+const waryMs = 64;
+/** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
+const readOnDelayMs = 20;
+class Partition {
+    lease;
+    window;
+    pages;
+    calls = new Set();
+    /** When it was claimed, until its first call begins. */
+    unstartedSince = performance.now();
+    unsaved = 0;
+    savedAt = 0;
+    /** It starts nothing more, and is given back when its calls have ended. */
+    draining = false;
+    #holder;
+    #bell = new condition_js_1.Bell();
+    /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
+    #leaving = new AbortController();
+    /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
+    #oldCalls = new Map();
+    /** The dead letters that are not stored yet. */
+    #letters = 0;
+    /** The read that is under way, unless it waits for new records. */
+    #reading;
+    #atEnd = false;
+    /** It was read to the end of a closed topic. */
+    #closed = false;
+    #lastStart = -Infinity;
+    #brakeTimer = false;
+    /** Records that retention has deleted, and that have not been reported. */
+    #trimmed = 0;
+    constructor(holder, { lease, claim, atEnd }, oldCalls) {
+        const { of, leases } = holder;
+        this.#holder = holder;
+        this.lease = lease;
+        this.window = new window_js_1.Window(lease.position, (0, ranges_js_1.parseRanges)(claim.done), of.maxDoneRanges ?? 500);
+        this.pages = new pages_js_1.Pages(of, lease, this.#leaving.signal);
+        for (const { id, ended } of oldCalls) {
+            this.#oldCalls.set(id, ended);
+            ended.then(() => this.#oldCalls.delete(id));
+        }
+        this.#add(this.pages.keep({ ...(0, pages_js_1.pageOf)(lease, claim), atEnd: atEnd && !leases.keepsIdle }));
+        lease.onLost = () => this.leave();
+    }
+    get leaving() {
+        return this.#leaving.signal.aborted;
+    }
+    /** It has no open record, and none to read. */
+    get idle() {
+        return this.#atEnd && this.window.length === 0;
+    }
+    /** It has work, and goes on with it. */
+    get active() {
+        return !this.idle && !this.draining && !this.leaving;
+    }
+    /** All of its open records wait for others, and it looks for one that can start. */
+    get readsPastRun() {
+        return this.#reading !== undefined && !this.window.canTake(true);
+    }
+    /** Holds the partition until it is given back, and its calls have ended. */
+    async run() {
+        const { of, leases, saver } = this.#holder;
+        const { lease, calls } = this;
+        const unlisten = (0, abort_js_1.onAbort)(of.stop, () => this.leave());
+        const reading = this.#readOn().catch((error) => this.#failWith(error));
+        const isQuiet = () => calls.size === 0 && this.#letters === 0;
+        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor || !leases.keepsIdle));
+        await this.#bell.until(() => lease.lost !== undefined || (isQuiet() && isDone()));
+        this.leave();
+        unlisten();
+        await this.#bell.until(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+        if (!lease.lost)
+            await saver.now(this);
+        try {
+            leases.giveBack(lease, this.unsaved > 0 || !isQuiet());
+            this.reportTrimmed();
+        }
+        finally {
+            await Promise.all([reading, this.#bell.until(isQuiet)]);
+        }
+    }
+    /** Starts an attempt if a record is ready for one. */
+    start(mayRetry) {
+        while (this.active && this.unsaved < this.#holder.of.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+            const taken = this.window.take(mayRetry);
+            const id = taken.key ?? -1 - taken.offset;
+            const oldCall = this.#oldCalls.get(id);
+            this.#bell.ring(); // it may have been the last that was ready
+            if (!oldCall)
+                return this.#call(taken, id);
+            this.window.postpone(taken.offset);
+            oldCall.then(() => this.#wake(taken.offset));
+        }
+        return undefined;
+    }
+    /** Begins a drain, or calls it off. */
+    drain(draining) {
+        this.draining = draining;
+        this.#bell.ring();
+    }
+    /** Starts nothing more, and gives the partition back when its calls have ended. */
+    leave() {
+        this.#leaving.abort();
+        this.#bell.ring();
+    }
+    reportTrimmed() {
+        const trimmed = this.#trimmed;
+        this.#trimmed = 0;
+        if (trimmed > 0)
+            this.#holder.of.onTrimmed(this.lease.partition, trimmed);
+    }
+    #call(taken, id) {
+        this.#lastStart = performance.now();
+        this.unstartedSince = undefined;
+        const ended = this.#attempt(taken)
+            .catch((error) => this.#failWith(error))
+            .then(() => {
+            this.calls.delete(call);
+            this.#bell.ring();
+        });
+        const call = { id, retry: taken.failures > 0, began: this.#lastStart, ended };
+        this.calls.add(call);
+        return call;
+    }
+    async #attempt(taken) {
+        const { offset, failures } = taken;
+        const { of, saver } = this.#holder;
+        const record = await this.pages.record(taken);
+        if (this.leaving)
+            return;
+        if (record) {
+            try {
+                await of.handle((0, record_js_1.decodeCopy)(this.lease.partition, record, of.options.raw));
+            }
+            catch (error) {
+                return this.#retryOrGiveUp(record, failures + 1, error);
+            }
+            this.unsaved++;
+        }
+        else {
+            if (offset < this.pages.earliest)
+                this.#trimmed++;
+            this.#lastStart = -Infinity; // that was no attempt
+        }
+        this.window.finish(offset, record !== undefined);
+        if (this.unsaved >= of.maxRecords / 2)
+            saver.hurry(this); // before the bound holds up any record
+        else
+            saver.soon(this);
+    }
+    async #retryOrGiveUp(record, attempt, error) {
+        const { of, saver } = this.#holder;
+        const { offset } = record;
+        this.window.fail(offset);
+        this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
+        if (this.#reading && this.window.isHopeless(offset))
+            await this.#reading; // only then is it known whether the window is full
+        const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(of, failure);
+        if (!letters)
+            return this.#retryLater(offset, delayMs, error);
+        const stored = this.#giveUp(failure, letters, delayMs);
+        if (saver.isBehind)
+            await stored; // otherwise its place is free for another record meanwhile
+    }
+    #retryLater(offset, delayMs, error) {
+        const isProducerError = (0, errors_js_1.blamesProducer)(error);
+        this.#after(delayMs, () => {
+            // A braked window starts all untried records, one a second, before any retry. With a backlog, a worker whose producer is
+            // fenced would keep its partitions for hours, because only a second attempt stops it.
+            if (isProducerError)
+                this.window.unbrake();
+            this.#wake(offset);
+        });
+    }
+    async #giveUp(failure, letters, delayMs) {
+        const { of, saver, offer } = this.#holder;
+        const { offset } = failure.record;
+        this.#letters++;
+        if (await saver.giveUp(this, offset, letters)) {
+            (0, failures_js_1.logStoredLetter)(of, failure);
+            this.window.giveUp(offset);
+            saver.soon(this);
+        }
+        else
+            this.#after(delayMs, () => this.#wake(offset));
+        this.#letters--;
+        this.#bell.ring();
+        offer();
+    }
+    #wake(offset) {
+        this.window.wake(offset);
+        this.#holder.offer();
+    }
+    /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
+    async #readOn() {
+        const { window, pages } = this;
+        const { saver, offer } = this.#holder;
+        const needsRecords = () => !window.canTake(false);
+        if (this.#atEnd)
+            await this.#bell.until(() => this.leaving, readOnDelayMs);
+        while (!this.#closed) {
+            await this.#bell.until(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
+            if (this.leaving)
+                return;
+            const [kept, { position }] = [pages.find(window.next), window];
+            const fits = this.#add(kept ?? pages.keep(await this.#read()));
+            if (window.position !== position && window.length === 0)
+                saver.soon(this); // it has passed erased records
+            this.#bell.ring();
+            offer();
+            const { length } = window;
+            if (!fits)
+                await this.#bell.until(() => this.leaving || window.length < length);
+            else if (!kept && !this.#atEnd)
+                await this.#bell.until(() => this.leaving || needsRecords(), waryMs);
+        }
+    }
+    async #read() {
+        const page = this.pages.read(this.window.next, pages_js_1.pageRecords, this.#atEnd ? claim_js_1.claimWaitMs : 0);
+        if (!this.#atEnd)
+            this.#reading = page.then(() => (0, server_js_1.pause)(0)).catch(() => { }); // the pause lets the window take the page
+        return page.finally(() => {
+            this.#reading = undefined;
+        });
+    }
+    /** Adds the records of a page, and returns whether all of them fit. */
+    #add(page) {
+        const { window } = this;
+        const { records, nextOffset, atEnd = false, closed = false } = page;
+        this.#trimmed += window.skip(this.pages.earliest);
+        let fits = true;
+        for (let i = (0, pages_js_1.indexOf)(page, window.next); fits && i < records.length; i++) {
+            const record = records[i];
+            const key = (0, record_js_1.keyByteString)(record);
+            fits = window.add(record.offset, key === undefined ? undefined : this.#holder.hash(key));
+        }
+        if (fits)
+            window.pass(nextOffset);
+        this.#atEnd = fits && atEnd;
+        this.#closed = fits && closed;
+        return fits;
+    }
+    #waitsForBrake() {
+        const waitMs = this.window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
+        if (waitMs > 0 && !this.#brakeTimer) {
+            this.#brakeTimer = true;
+            this.#after(waitMs, () => {
+                this.#brakeTimer = false;
+                this.#holder.offer();
+            });
+        }
+        return waitMs > 0;
+    }
+    /** Runs an action later, unless the partition is being left by then. */
+    #after(ms, action) {
+        (0, server_js_1.pause)(ms, this.#leaving.signal).then(() => this.leaving || action());
+    }
+    #failWith(error) {
+        if (this.leaving && error === (0, abort_js_1.reasonOf)(this.#leaving.signal))
+            return; // a read that is no longer needed
+        if (!(0, pages_js_1.isTopicChange)(error))
+            this.#holder.of.fail(error); // a change has only ended the lease
+    }
+}
+exports.Partition = Partition;

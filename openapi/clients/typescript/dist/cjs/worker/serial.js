@@ -1,0 +1,154 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.SerialWorker = void 0;
+// The loop of a worker that handles one record at a time, in the order of its partition.
+//
+// It claims, runs a round with the pages that have come, and makes the retries that are due, always in turn, so that
+// none of the three can starve another. A round ends with one commit for all of its pages.
+const errors_js_1 = require("../errors.js");
+const abort_js_1 = require("../runtime/abort.js");
+const claim_js_1 = require("./claim.js");
+const claim_policy_js_1 = require("./claim_policy.js");
+const commit_js_1 = require("./commit.js");
+const condition_js_1 = require("./condition.js");
+const failures_js_1 = require("./failures.js");
+const inbox_js_1 = require("./inbox.js");
+const pages_js_1 = require("./pages.js");
+const results_js_1 = require("./results.js");
+const round_js_1 = require("./round.js");
+class SerialWorker {
+    #of;
+    #leases;
+    #commits;
+    #inbox;
+    #bell = new condition_js_1.Bell();
+    /** The turns whose first record has failed, each with the time of its next attempt. */
+    #failing = new Map();
+    constructor(of, name) {
+        this.#of = of;
+        this.#leases = new claim_js_1.Leases(of, name);
+        this.#commits = new commit_js_1.Commits(of, this.#leases);
+        this.#inbox = new inbox_js_1.Inbox(of, this.#leases, this.#bell);
+    }
+    async run() {
+        const unlisten = (0, abort_js_1.onAbort)(this.#of.stop, () => this.#bell.ring());
+        await this.#workOn().catch(this.#of.fail);
+        unlisten();
+        this.#inbox.giveBackAll();
+        await this.#bell.until(() => !this.#inbox.isClaiming);
+        await this.#commits.close();
+        await this.#leases.close();
+    }
+    async #workOn() {
+        while (!this.#of.stop.aborted) {
+            this.#dropUnwanted();
+            await this.#awaitWork();
+            await this.#inbox.refresh();
+            await this.#round(() => {
+                const next = this.#inbox.take();
+                return next && { ...next, results: [], failures: 0 };
+            });
+            const end = performance.now() + round_js_1.roundMs;
+            for (const [turn, retryAt] of [...this.#failing]) {
+                if (turn.lease.lost || retryAt <= performance.now())
+                    await this.#retry(turn);
+                if (performance.now() > end)
+                    break;
+            }
+        }
+    }
+    #dropUnwanted() {
+        this.#inbox.reviewKept();
+        for (const turn of this.#failing.keys()) {
+            if (!this.#leases.blocksOthers(turn.lease))
+                continue;
+            this.#failing.delete(turn);
+            this.#leases.drop(turn.lease);
+        }
+    }
+    /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
+    async #awaitWork() {
+        const inbox = this.#inbox;
+        // One claim can bring the pages for several rounds. A claim before each round would then make them pile up.
+        if (inbox.hasPages && !this.#leases.keepsIdle)
+            return this.#leases.releaseDropped();
+        const hasNews = () => this.#of.stop.aborted || inbox.hasPages || !inbox.isClaiming;
+        const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
+        if (inbox.isClaiming)
+            return this.#bell.until(hasNews, msToRetry);
+        // A retry waits for the answer to a new claim. A partition that came during a slow retry would be given back each time.
+        void inbox.claim(Math.round(Math.min(claim_js_1.claimWaitMs, msToRetry)));
+        return this.#bell.until(hasNews);
+    }
+    /** Tries a failed record again, unless it has been erased or trimmed: no handler or dead letter may get it then. */
+    async #retry(turn) {
+        const { lease, page } = turn;
+        this.#failing.delete(turn);
+        const from = page.nextOffset - 1;
+        const now = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: 1, deadline: 0, signal: this.#of.stop }).catch(() => { }); // then it is tried as usual
+        if (now?.trimmed)
+            return this.#leases.drop(lease); // the next claim reports the trimmed records, and continues after them
+        if (now && now.nextOffset > from && now.records[0]?.offset !== from)
+            page.records = [];
+        const turns = [turn];
+        await this.#round(() => turns.pop());
+    }
+    /** Handles the pages that `next` returns, and commits them. */
+    async #round(next) {
+        const began = performance.now();
+        const round = new round_js_1.Round(this.#of, this.#leases.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
+        const busy = setInterval(() => this.#inbox.giveBackAll(), claim_policy_js_1.busyMs);
+        const turns = await round.run(next).finally(() => clearInterval(busy));
+        const quick = performance.now() - began < claim_policy_js_1.busyMs;
+        if (!quick)
+            this.#inbox.giveBackAll(); // a handler that never awaits has kept the timer from doing so
+        await (0, results_js_1.commitRound)(this.#of, this.#commits, turns);
+        await this.#keepOrDrop(turns, quick);
+    }
+    /** The call may never end, so the partitions that came before it in the round must not wait for it. */
+    async #commitDuringSlowCall(finished, current) {
+        await (0, results_js_1.commitRound)(this.#of, this.#commits, [...finished, current]);
+        await this.#keepOrDrop(finished, false);
+        this.#leases.releaseDropped();
+    }
+    /** Decides what becomes of the partitions of turns that have been committed. */
+    async #keepOrDrop(turns, quick) {
+        for (const turn of turns) {
+            const { lease, page, failure } = turn;
+            const hasCaughtUp = page.records.length === 0 && page.atEnd && !page.closed;
+            if (lease.lost)
+                this.#leases.drop(lease, page.records.length > 0);
+            else if (failure)
+                await this.#retryLaterOrGiveUp(turn, failure.error);
+            else if (quick && hasCaughtUp)
+                void this.#inbox.keep(lease, page.nextOffset);
+            else
+                this.#leases.drop(lease);
+        }
+    }
+    /** Counts a failure of a turn's first record. */
+    async #retryLaterOrGiveUp({ lease, page, failures }, error) {
+        const [record] = page.records;
+        if (!record)
+            return this.#leases.drop(lease);
+        const alone = { ...page, records: [record], nextOffset: record.offset + 1, atEnd: false };
+        const turn = { lease, page: alone, results: [], failures: failures + 1 };
+        const failure = { partition: lease.partition, record, attempt: turn.failures, error };
+        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, failure);
+        if (letters) {
+            await (0, failures_js_1.storeLetter)(letters, (letter) => (0, results_js_1.commitInHalves)(this.#commits, { ...turn, results: [letter] }, 1));
+            if (isCommitted(lease, record.offset))
+                (0, failures_js_1.logStoredLetter)(this.#of, failure);
+            this.#leases.drop(lease, alone.records.length > 0);
+        }
+        else
+            this.#failing.set(turn, performance.now() + delayMs);
+    }
+}
+exports.SerialWorker = SerialWorker;
+/** If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored. */
+function isCommitted({ lost, position }, offset) {
+    if (lost instanceof errors_js_1.OncelogError && lost.code === "offset-behind")
+        return lost.problem?.nextOffset === offset + 1;
+    return position > offset;
+}

@@ -1,0 +1,182 @@
+// The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
+//
+// A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call borrows an id
+// from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
+// gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
+//
+// The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
+// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
+// partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
+import { hasAnyCode, hasCode, isRefusal, OncelogError } from "../errors.js";
+import { needsNewId, RestoreDetector } from "./producer_id.js";
+/** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
+const usualMaxIds = 8;
+const maxIds = 64;
+/** How long a call waits for an id while no append to its partition succeeds. */
+const maxWaitMs = 1_000;
+/** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
+const maxWaitShare = 0.9;
+/** Kafka stores an epoch in 16 bits. */
+const maxEpoch = 32_766;
+/** How long the client waits before it asks for an id again. */
+const pauseAfterRefusalMs = 60_000;
+const pauseAfterFailureMs = 1_000;
+/** Tells whether a quota recovers in a second, as that of requests does. Random keys would not avoid that quota. */
+function isBriefThrottling(attempt) {
+    return "error" in attempt && hasCode(attempt.error, "rate-limited") && attempt.retryAfterMs === 1_000;
+}
+export class IdPool {
+    #server;
+    #sendIds;
+    #ids = new Set();
+    /** By the URL of the partition, only while calls wait in it. */
+    #waiting = new Map();
+    #restores = new RestoreDetector();
+    #sizeLimit = usualMaxIds;
+    #isGrowing = false;
+    #growthPausedUntil = 0;
+    /** Why the last request for an id has failed, if it has. */
+    #growthFailure;
+    #hasWarned = false;
+    constructor(server, sendIds) {
+        this.#server = server;
+        this.#sendIds = sendIds;
+    }
+    /**
+     * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
+     * an idempotency key.
+     */
+    async append(url, record, deadline, fence) {
+        if (this.#restores.check())
+            this.#ids.clear();
+        this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
+        const loan = this.#borrow(url) ?? (await this.#waitForId(url, deadline));
+        if (!loan)
+            return undefined;
+        const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
+        try {
+            const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
+            this.#noteSuccess(url);
+            return ack;
+        }
+        catch (error) {
+            if (!hasAnyCode(error, needsNewId))
+                throw error;
+            this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
+            if (!isRefusal(error))
+                throw error;
+            return undefined;
+        }
+        finally {
+            loan.id.busyIn.delete(url);
+            this.#lendToWaiters(url);
+            void this.#grow();
+        }
+    }
+    /** Takes an id that no other call is using in the partition, if there is one. */
+    #borrow(url) {
+        const id = [...this.#ids].find(({ busyIn }) => !busyIn.has(url));
+        if (!id)
+            return undefined;
+        id.busyIn.add(url);
+        if (id.nextEpoch >= maxEpoch)
+            this.#ids.delete(id);
+        return { id, epoch: id.nextEpoch++ };
+    }
+    #waitForId(url, deadline) {
+        const began = performance.now();
+        const latestEnd = Math.min(began + maxWaitShare * (deadline - began), deadline - maxWaitMs);
+        const queue = this.#waiting.get(url) ?? { waiters: new Map(), lastSuccess: -Infinity };
+        this.#waiting.set(url, queue);
+        return new Promise((resolve) => {
+            const waiter = (loan) => {
+                clearTimeout(timer);
+                queue.waiters.delete(waiter);
+                if (queue.waiters.size === 0)
+                    this.#waiting.delete(url);
+                resolve(loan);
+            };
+            const extendOrEndWait = () => {
+                const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
+                // A pool that stays too small may never catch up, so each call would wait longer than the one before.
+                if (remainingMs > 0 && this.#growthFailure === undefined) {
+                    timer = setTimeout(extendOrEndWait, remainingMs);
+                    return;
+                }
+                waiter();
+                if (this.#ids.size > 0)
+                    this.#warnOnce(this.#growthFailure ?? "all of its ids have been busy for too long; use send for high rates");
+            };
+            let timer = setTimeout(extendOrEndWait, maxWaitMs);
+            queue.waiters.set(waiter, began);
+            void this.#grow();
+        });
+    }
+    #lendToWaiters(url) {
+        for (const [waiter] of this.#waiting.get(url)?.waiters ?? []) {
+            const loan = this.#borrow(url);
+            if (!loan)
+                return;
+            waiter(loan);
+        }
+    }
+    #noteSuccess(url) {
+        const queue = this.#waiting.get(url);
+        if (!queue)
+            return;
+        queue.lastSuccess = performance.now();
+        // Only a success raises the limit. During an outage, more ids would use up a quota without shortening the waits.
+        const [waitingSince = Infinity] = queue.waiters.values();
+        if (performance.now() - waitingSince < maxWaitMs / 2)
+            return;
+        this.#sizeLimit = Math.min(Math.max(usualMaxIds, this.#ids.size + 1), maxIds);
+    }
+    /** Adds ids for as long as calls wait. */
+    async #grow() {
+        if (this.#isGrowing)
+            return;
+        this.#isGrowing = true;
+        while (this.#waiting.size > 0 && this.#ids.size < this.#sizeLimit && performance.now() >= this.#growthPausedUntil) {
+            await this.#addId().catch((error) => this.#pauseGrowth(error));
+            for (const url of this.#waiting.keys())
+                this.#lendToWaiters(url);
+        }
+        this.#isGrowing = false;
+        if (this.#ids.size > 0)
+            return;
+        // No id will become free, so the calls need not wait.
+        for (const { waiters } of this.#waiting.values())
+            for (const [waiter] of waiters)
+                waiter();
+    }
+    async #addId() {
+        // Longer retries would keep the program running after all of its calls have ended.
+        const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
+        const request = { member: "pid", deadline, prefer: "random-id", optional: true };
+        const first = await this.#server.attempt("POST", "/producers", request);
+        if (this.#ids.size > 0 && isBriefThrottling(first)) {
+            this.#growthPausedUntil = performance.now() + pauseAfterFailureMs;
+            return;
+        }
+        const issued = await this.#server.call("POST", "/producers", request, first);
+        this.#growthFailure = undefined;
+        // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
+        if (this.#ids.size > 0 && this.#sendIds.offer(issued))
+            return;
+        this.#ids.add({ pid: issued.pid, nextEpoch: issued.epoch, busyIn: new Set() });
+    }
+    /** No call fails with the error of a request for an id, because a quota or a proxy that refuses ids may still allow appends. */
+    #pauseGrowth(error) {
+        const isRefused = error instanceof OncelogError && (error.code === "rate-limited" || (error.status !== 0 && !error.retryable));
+        this.#growthPausedUntil = performance.now() + (isRefused ? pauseAfterRefusalMs : pauseAfterFailureMs);
+        this.#growthFailure = error instanceof Error ? error.message : String(error);
+        if (isRefused && this.#ids.size === 0)
+            this.#warnOnce(error.message);
+    }
+    #warnOnce(reason) {
+        if (this.#hasWarned)
+            return;
+        this.#hasWarned = true;
+        console.warn(`append gets no producer id, so it uses random idempotency keys, which Kafka keeps in memory: ${reason}`);
+    }
+}

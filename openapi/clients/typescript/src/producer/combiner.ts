@@ -1,0 +1,197 @@
+// Sends the small batches of many partitions in one request, POST /appends.
+//
+// Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
+// partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
+// A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
+import { isRefusal, OncelogError } from "../errors.js";
+import { type Attempt, blamesARecord, type Request, type Schemas, type Server } from "../server.js";
+import { AppendsRoute } from "./combiner_route.js";
+import { gather, handlePendingEvents } from "./gather.js";
+
+export type Stored = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+
+/** A batch that has its sequence numbers. */
+export interface NumberedBatch {
+  topic: string;
+  partition: number;
+  baseSeq: number;
+  count: number;
+  /** Where and how the batch is sent alone. */
+  url: string;
+  request: Request & { body: string };
+}
+
+/** A batch that waits for the result of its first attempt. */
+interface Item {
+  batch: NumberedBatch;
+  settle(result: Attempt<Stored> | Promise<Attempt<Stored>>): void;
+}
+
+/** Fewer partitions gain little from sharing a request, and so are better off without sharing its failures. */
+const minBusyPartitions = 8;
+/** A larger batch is worth a request of its own. */
+const maxBatchChars = 16 << 10;
+/** Up to this size, the upload limiter does not queue a body behind large ones. */
+const maxBodyBytes = 64 << 10;
+/** The server's limit. */
+const maxItems = 256;
+
+const encoder = new TextEncoder();
+const bodyOf = (items: string[]): string => `{"appends":[${items.join()}]}`;
+
+export class Combiner {
+  readonly #server: Server;
+  readonly #route: AppendsRoute;
+  /** The batches that have not been sent yet, by the URL of their partition. */
+  readonly #gathered = new Map<string, Item>();
+  /** The number of partitions with a small batch whose first attempt has not ended. */
+  #busyPartitions = 0;
+
+  constructor(server: Server) {
+    this.#server = server;
+    this.#route = new AppendsRoute(server, () => this.#busyPartitions === 0);
+  }
+
+  /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
+  attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<Stored>> {
+    // A batch that overtook its predecessor would arrive out of order, so the predecessor leaves first.
+    const predecessor = this.#gathered.get(batch.url);
+    this.#gathered.delete(batch.url);
+    predecessor?.settle(this.#sendAlone(predecessor.batch));
+
+    const isCandidate = mayCombine && this.#server.offersAppends && batch.request.body.length <= maxBatchChars;
+    if (!isCandidate) return this.#sendAlone(batch);
+
+    this.#busyPartitions++;
+    const result = new Promise<Attempt<Stored>>((settle) => this.#gathered.set(batch.url, { batch, settle }));
+    if (this.#gathered.size === 1) void this.#gatherAndSend();
+    return result.finally(() => this.#busyPartitions--);
+  }
+
+  /** Tells whether the batches that are ready now should share requests. */
+  shouldCombine(): boolean {
+    return this.#busyPartitions >= minBusyPartitions && this.#route.checkUsable();
+  }
+
+  async #gatherAndSend(): Promise<void> {
+    await gather(() => this.#gathered.size, maxItems);
+    // Callers that separate events wake up would otherwise never share a request, however busy the program is.
+    if (this.#gathered.size < minBusyPartitions && this.shouldCombine()) await handlePendingEvents();
+
+    const gathered = [...this.#gathered.values()];
+    this.#gathered.clear();
+    if (gathered.length === 1 || !this.shouldCombine()) return this.#sendEachAlone(gathered);
+
+    for (const { items, body } of packRequests(gathered)) {
+      if (items.length > 1) void this.#sendCombined(items, body);
+      else this.#sendEachAlone(items);
+    }
+  }
+
+  async #sendCombined(items: Item[], body: string): Promise<void> {
+    const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
+    const result = await this.#server.attempt<{ appends: unknown }>("POST", "/appends", request);
+
+    const acks = "answer" in result ? result.answer.appends : undefined;
+    if (acknowledgeAll(acks, items)) {
+      this.#route.noteSuccess();
+      for (const [index, answer] of acks.entries()) items[index]?.settle({ answer });
+      return;
+    }
+
+    const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
+    this.#route.noteFailure(error);
+    for (const [index, { batch, settle }] of items.entries()) {
+      const answer = findPartialAck(error, batch);
+      if (answer) {
+        settle({ answer });
+        continue;
+      }
+
+      const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
+      settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
+    }
+  }
+
+  /** Gets a batch a response of its own, because the failure of a combined request may concern another batch, or the route. */
+  async #resendAlone(batch: NumberedBatch, combinedOutcome: OncelogError["outcome"]): Promise<Attempt<Stored>> {
+    const result = await this.#sendAlone(batch);
+    // After "not-applied", the lane may send the records under new numbers, although the combined request has stored them.
+    if ("error" in result && isRefusal(result.error) && !blamesARecord(result.error)) result.error.outcome = combinedOutcome;
+    return result;
+  }
+
+  #sendEachAlone(items: Item[]): void {
+    for (const { batch, settle } of items) settle(this.#sendAlone(batch));
+  }
+
+  #sendAlone({ url, request }: NumberedBatch): Promise<Attempt<Stored>> {
+    return this.#server.attempt("POST", url, request);
+  }
+}
+
+/** Divides batches into requests that keep to the limits. */
+function packRequests(gathered: Item[]): { items: Item[]; body: string }[] {
+  const requests: { items: Item[]; encoded: string[]; bytes: number }[] = [];
+  for (const item of gathered) {
+    const json = encodeItem(item.batch);
+    const bytes = encoder.encode(json).length + ",".length;
+
+    let last = requests.at(-1);
+    if (!last || last.items.length === maxItems || last.bytes + bytes > maxBodyBytes) {
+      last = { items: [], encoded: [], bytes: bodyOf([]).length };
+      requests.push(last);
+    }
+    last.items.push(item);
+    last.encoded.push(json);
+    last.bytes += bytes;
+  }
+  return requests.map(({ items, encoded }) => ({ items, body: bodyOf(encoded) }));
+}
+
+/** Adds to a batch's body the fields that its own request has in the path and in a header. */
+function encodeItem({ topic, partition, request: { body, bookmark } }: NumberedBatch): string {
+  return `${JSON.stringify({ topic, partition, bookmark }).slice(0, -1)},${body.slice(1)}`;
+}
+
+/** Checks a response against its request. A misconfigured cache or proxy can return one that belongs to another request. */
+function acknowledgeAll(acks: unknown, items: Item[]): acks is Stored[] {
+  return Array.isArray(acks) && acks.length === items.length && items.every(({ batch }, index) => acknowledges(acks[index], batch));
+}
+
+function acknowledges(ack: Partial<Schemas["AppendResponse"]> | null, { topic, partition, baseSeq, count }: NumberedBatch): boolean {
+  const isSameBatch = ack?.topic === topic && ack.partition === partition && ack.nextSeq === baseSeq + count;
+  if (!isSameBatch || typeof ack.duplicate !== "boolean") return false;
+  if (ack.baseOffset === null) return ack.duplicate;
+  return typeof ack.baseOffset === "number" && ack.lastOffset === ack.baseOffset + count - 1;
+}
+
+/** Returns the acknowledgement of a batch that the server has stored although others in its request have failed. */
+function findPartialAck(error: unknown, batch: NumberedBatch): Stored | undefined {
+  const acks = error instanceof OncelogError ? error.problem?.acks : undefined;
+  return Array.isArray(acks) ? acks.find((ack) => acknowledges(ack, batch)) : undefined;
+}
+
+/** Tells whether the server or the network is in trouble, so that a request for each batch would only add to it. */
+function needsBackoff(error: unknown): error is OncelogError {
+  if (!(error instanceof OncelogError) || !error.retryable) return false;
+  return [0, 408, 429].includes(error.status) || (error.status >= 500 && error.status !== 501); // 501 refuses the route
+}
+
+/** Tells whether the error of a combined request shows that the item at an index was not stored. */
+function provesNotApplied(error: unknown, index: number): boolean {
+  // A status alone proves nothing. Even 413 may be the server's verdict on one item, with a body that a proxy has replaced.
+  if (!(error instanceof OncelogError) || error.code === "foreign-answer") return false;
+
+  const refused = error.problem?.errors;
+  return error.outcome === "not-applied" || (Array.isArray(refused) && refused.some((item) => item?.pointer === `/appends/${index}`));
+}
+
+/** Each batch needs an error of its own, because its retries change the outcome. */
+function copyWithOutcome({ code, message, retryable, status, problem }: OncelogError, outcome: OncelogError["outcome"]): OncelogError {
+  const ownProblem = problem && { ...problem, outcome };
+  delete ownProblem?.errors; // they point into the combined request
+  delete ownProblem?.acks;
+  const detail = message.slice(0, -` (${code})`.length); // the constructor adds the code again
+  return new OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+}

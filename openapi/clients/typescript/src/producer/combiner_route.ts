@@ -1,0 +1,68 @@
+// Knows whether POST /appends can be used at the moment.
+//
+// A proxy may refuse the route although the server offers it. Its response does not prove that nothing was stored, so the
+// batches could no longer be renumbered, as they must be after their topic was recreated. Records therefore take the route
+// only after a probe, which is a request without any, has reached the server.
+import { hasCode, OncelogError } from "../errors.js";
+import type { Server } from "../server.js";
+
+const firstPauseMs = 1_000;
+const maxPauseMs = 300_000;
+/** If combining still works this long after a pause, the next pause is short again. */
+const recoveryMs = 10_000;
+/** How often an unanswered probe checks whether the program is still sending. */
+const idleCheckMs = 1_000;
+
+export class AppendsRoute {
+  readonly #server: Server;
+  readonly #isIdle: () => boolean;
+  /** The server has answered a probe, and every request since. */
+  #isReachable = false;
+  #isProbing = false;
+  #pausedUntil = 0;
+  #nextPauseMs = firstPauseMs;
+
+  /** `isIdle` tells whether the client has no batch that could take the route. */
+  constructor(server: Server, isIdle: () => boolean) {
+    this.#server = server;
+    this.#isIdle = isIdle;
+  }
+
+  /** Tells whether batches may take the route now. If a probe is due, it starts one in the background. */
+  checkUsable(): boolean {
+    if (performance.now() < this.#pausedUntil) return false;
+    if (!this.#isReachable && !this.#isProbing) void this.probe();
+    return this.#isReachable;
+  }
+
+  async probe(): Promise<void> {
+    this.#isProbing = true;
+    // An unanswered probe must not keep the program running after its last record.
+    const abandoned = new AbortController();
+    const timer = setInterval(() => this.#isIdle() && abandoned.abort(), idleCheckMs);
+
+    const request = { member: "appends", deadline: 0, prefer: "probe", body: '{"appends":[]}', signal: abandoned.signal };
+    const result = await this.#server.attempt("POST", "/appends", request);
+    clearInterval(timer);
+
+    this.#isProbing = false;
+    this.#isReachable = "answer" in result || hasCode(result.error, "invalid-argument"); // release 0.14 refuses the empty list
+    if (!this.#isReachable) this.#pause();
+  }
+
+  noteSuccess(): void {
+    if (performance.now() > this.#pausedUntil + recoveryMs) this.#nextPauseMs = firstPauseMs;
+  }
+
+  noteFailure(error: unknown): void {
+    const isFromServer = error instanceof OncelogError && error.problem !== undefined;
+    if (!isFromServer) this.#isReachable = false;
+    this.#pause();
+  }
+
+  #pause(): void {
+    if (performance.now() < this.#pausedUntil) return; // requests that fail together count once
+    this.#pausedUntil = performance.now() + this.#nextPauseMs;
+    this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, maxPauseMs);
+  }
+}

@@ -1,0 +1,34 @@
+// Notices that the server has lost acknowledged records, as it does when its disk is rolled back.
+//
+// A producer without a name then goes on under a new id, so without a warning the program would never find out.
+import type { OncelogError } from "../errors.js";
+import type { Identity } from "./producer_id.js";
+
+/** All lanes with the same producer id share its claim. */
+const reportedClaims = new WeakSet<Identity["claim"]>();
+
+/** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
+export function countKeptRecords({ code, problem }: OncelogError, epoch: number, inKafka: boolean): number | undefined {
+  switch (code) {
+    case "unknown-producer-id":
+      return 0;
+    case "out-of-order-sequence":
+      // Kafka also expects 0 after it has forgotten an idle producer, whose records it still has.
+      return inKafka && problem?.expectedSeq === 0 ? undefined : problem?.expectedSeq;
+    case "producer-expired":
+      return problem?.lastEpoch === epoch && typeof problem.lastSeq === "number" ? problem.lastSeq + 1 : undefined;
+    default:
+      return undefined;
+  }
+}
+
+/** Warns once for each producer id, however many partitions are affected. */
+export function reportLoss({ claim }: Identity, topic: string, partition: number, records: number): void {
+  if (reportedClaims.has(claim)) return;
+
+  reportedClaims.add(claim);
+  console.warn(
+    `${topic}, partition ${partition}: the server has lost acknowledged records (at least ${records}), or the topic was created again; ` +
+      "they are not sent again, and other partitions may be affected too",
+  );
+}

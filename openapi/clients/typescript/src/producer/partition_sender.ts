@@ -1,0 +1,387 @@
+// The records of one partition, from `send` to their outcome. These rules keep each record once and in order:
+//
+// - Up to five batches are in flight, counted from the oldest that has no outcome. The server remembers no more.
+// - Only the oldest is ever sent again. After a failure, nothing new is sent until the lane has caught up.
+// - A batch that was sent gets other numbers only if it cannot be stored under its old ones, because a batch before it
+//   is missing for good.
+import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
+import { type Attempt, path, pause, type Request, retryDelayMs, type Schemas, type Server } from "../server.js";
+import type { Shape, Topics } from "../topics.js";
+import type { Backlog, Sent } from "./buffer.js";
+import type { Combiner, Stored } from "./combiner.js";
+import { gather } from "./gather.js";
+import { countKeptRecords, reportLoss } from "./losses.js";
+import { collisions, type Identities, type Identity, needsNewId, type Place, start } from "./producer_id.js";
+
+/** What the lanes of a client share. */
+export interface Shared {
+  server: Server;
+  combiner: Combiner;
+  topics: Topics;
+  backlog: Backlog;
+  /** Returns the error that the program gets for a failed batch. */
+  explain(lane: Lane, error: unknown): unknown;
+  ids: Identities;
+  /** Called for the first failed batch of a named producer, after which the lane sends no more. */
+  onStopped(lane: Lane, error: unknown): void;
+  /** Called when a lane has no more records, and its topic is closed. */
+  onClosed(lane: Lane): Promise<void>;
+}
+
+interface Batch {
+  records: Sent[];
+  /** Its records have never been sent, under any numbers. */
+  isNew?: boolean;
+  /** Its first request under its present numbers; undefined if it has had none. */
+  first?: First | undefined;
+}
+
+interface First {
+  request: Request;
+  attempt: Promise<Attempt<Stored>>;
+  /** It was sent before the batch ahead of it had an outcome. */
+  early: boolean;
+  failed: boolean;
+}
+
+const maxInFlight = 5;
+const maxBatch = 1_000;
+const maxBatchChars = 512 << 10;
+/** Kafka has no higher epoch. */
+const maxEpoch = 32_766;
+
+export class Lane {
+  readonly topic: string;
+  readonly partition: number;
+  /** After the last batch that is stored; undefined before the first is sent. */
+  place: Place | undefined;
+  /** Ends when all records have an outcome. */
+  work: Promise<void> | undefined;
+  readonly #shared: Shared;
+  readonly #inKafka: boolean;
+  /** Only a batch of a single record can be too large for the topic. */
+  readonly #maxChars: number;
+  /** The records that are in no batch yet, and their length. */
+  readonly #waiting: Sent[] = [];
+  #waitingChars = 0;
+  /** The batches without an outcome, oldest first. */
+  readonly #flight: Batch[] = [];
+  #identity: Identity | undefined;
+  /** A request for an id has failed since the last batch was stored. */
+  #idRequestFailed = false;
+  /** How often the oldest batch has been given a new id. */
+  #renumberings = 0;
+  /** The error after which a named producer stores nothing more here. */
+  #failure: unknown;
+  /** The topic has refused the last batch for that reason. */
+  #closed = false;
+  /**
+   * False if the last batch has failed, or if the topic may be missing, because a combined request does not create it. The next
+   * batch is then sent alone, so that its failure does not pause combining for the other partitions.
+   */
+  #expectsSuccess: boolean;
+
+  constructor(shared: Shared, topic: string, partition: number, { maxBatchBytes, inKafka }: Shape) {
+    this.#shared = shared;
+    this.#inKafka = inKafka;
+    this.topic = topic;
+    this.partition = partition;
+    this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
+    this.#expectsSuccess = shared.topics.exists(topic);
+  }
+
+  add(sent: Sent): void {
+    this.#waiting.push(sent);
+    this.#waitingChars += sent.record.json.length;
+    this.work ??= this.#work();
+    this.#sendAhead();
+  }
+
+  async #work(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      await gather(() => this.#waiting.length, maxBatch);
+      this.#flight.push(this.#take());
+      for (let oldest = this.#flight[0]; oldest; oldest = this.#flight[0]) {
+        try {
+          this.#resolve(oldest, await this.#store(oldest));
+        } catch (error) {
+          await this.#recover(oldest, error);
+        }
+      }
+    }
+    this.work = undefined;
+    if (this.#closed) await this.#shared.onClosed(this);
+  }
+
+  /** Makes a batch of the first waiting records. */
+  #take(): Batch {
+    let count = 0;
+    let chars = 0;
+    for (const { record } of this.#waiting) {
+      if (count === maxBatch || (count > 0 && chars + record.json.length > this.#maxChars)) break;
+      chars += record.json.length;
+      count++;
+    }
+    this.#waitingChars -= chars;
+    return { records: this.#waiting.splice(0, count), isNew: true };
+  }
+
+  /** Sends full batches behind those in flight. Fewer records wait for the answers, so that they share one request. */
+  #sendAhead(): void {
+    const flight = this.#flight;
+    while (this.#waiting.length >= maxBatch || this.#waitingChars > this.#maxChars) {
+      if (flight.length === 0 || flight.length >= maxInFlight || flight.some(({ first }) => !first || first.failed)) return;
+      // On a thin line, a batch could arrive long before the one ahead of it, be refused, and have to be sent again.
+      // The size of the last batch serves as the estimate for the next one. The upload budget grows with the sizes that
+      // were really sent, so it might never have room for a higher estimate.
+      if (!this.#shared.server.uplink.canSpare(flight.at(-1)?.first?.request.body?.length ?? 0)) return;
+      if (!this.#shared.ids.isOwn(this.#identity)) return;
+      const batch = this.#take();
+      batch.first = this.#send(batch, flight);
+      flight.push(batch);
+    }
+  }
+
+  /** Numbers a batch to follow those `ahead` of it, and sends it once. */
+  #send(batch: Batch, ahead: Batch[]): First {
+    const { records, isNew = false } = batch;
+    const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
+    const json = records.map(({ record }) => record.json).join();
+    const body = `{"pid":${this.#identity?.pid},"epoch":${this.#identity?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
+    const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
+    const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
+
+    const early = ahead.length > 0;
+    const mayCombine = isNew && !early && this.#expectsSuccess;
+    const first = { request, attempt: this.#shared.combiner.attempt(numbered, mayCombine), early, failed: false };
+    batch.isNew = false;
+    first.attempt.then((attempt) => {
+      first.failed = "error" in attempt;
+    });
+    return first;
+  }
+
+  /** Sends the oldest batch until it is stored, is refused, or has been tried for too long. */
+  async #store(oldest: Batch): Promise<Stored> {
+    if (!this.#flight.some(({ first }) => first)) await this.#identify();
+    oldest.first ??= this.#send(oldest, []);
+    this.#sendAhead();
+    const { request, early } = oldest.first;
+    const attempt = await oldest.first.attempt;
+    if ("answer" in attempt) return attempt.answer;
+    // An early batch may have been refused only because it came before its turn.
+    const counted = early && isRefusal(attempt.error) ? undefined : attempt;
+    return this.#shared.server.call("POST", this.#url, { ...request, deadline: this.#deadline }, counted);
+  }
+
+  /** Gets a producer id if the lane needs one. No batch has been sent under its present numbers. */
+  async #identify(): Promise<void> {
+    const { ids, topics } = this.#shared;
+    if (this.#failure) throw stopped(this.#failure);
+    if (ids.isOwn(this.#identity)) return;
+    this.#giveUpId();
+
+    const deadline = this.#deadlineForId();
+    try {
+      // The server could take the numbers of a new lane for a retry.
+      if ((await topics.get(this.topic, { deadline })).closedAt) throw closed(this.topic);
+      const identity = await ids.current(deadline);
+      this.place = await ids.place(this.topic, this.partition, deadline);
+      this.#identity = identity;
+    } catch (error) {
+      this.#idRequestFailed = true;
+      if (ids.name === undefined) this.#rejectOverdue(error); // a named producer stops, which fails all of its records
+      throw error;
+    }
+  }
+
+  /**
+   * Records can use up their time without an outage, behind other batches or while the program is paused. The request
+   * then gets a new deadline, or one lost response would fail them all. That happens only once in an outage.
+   */
+  #deadlineForId(): number {
+    const mayHaveWaited = this.#nextSeq > 0 || this.#deadline < performance.now();
+    return mayHaveWaited && !this.#idRequestFailed ? this.#shared.server.deadline() : this.#deadline;
+  }
+
+  /** Fails the waiting records whose time is up. Otherwise each of their batches would wait for a timeout of its own. */
+  #rejectOverdue(error: unknown): void {
+    const overdue = this.#shared.backlog.rejectOverdue(this.#waiting, performance.now(), error);
+    for (const { record } of overdue) this.#waitingChars -= record.json.length;
+  }
+
+  #resolve(oldest: Batch, stored: Stored): void {
+    this.#flight.shift();
+    this.#closed = this.#idRequestFailed = false;
+    this.#renumberings = 0;
+    this.#expectsSuccess = true;
+    this.place = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: stored.lastOffset };
+    this.#acknowledge(oldest, stored);
+  }
+
+  #acknowledge({ records }: Batch, { baseOffset, duplicate }: Stored): void {
+    records.forEach((sent, i) => {
+      this.#shared.backlog.resolve(sent, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+    });
+  }
+
+  #reject({ records }: Batch, error: unknown): void {
+    const { ids, topics, explain, onStopped } = this.#shared;
+    const explained = explain(this, error);
+    if (ids.name === undefined) topics.noteFailedWrite(this.topic, this.partition, error);
+    else if (error === this.#failure) onStopped(this, explained);
+
+    for (const sent of records) this.#shared.backlog.reject(sent, explained);
+  }
+
+  /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
+  async #recover(oldest: Batch, error: unknown): Promise<void> {
+    const { records } = oldest;
+    this.#expectsSuccess = false;
+    if (error instanceof OncelogError) {
+      this.#warnOfLoss(error);
+      const { code, problem } = error;
+      if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
+        // The server has said how far the producer had come, and takes no more from it.
+        if (problem.lastSeq >= this.#nextSeq + records.length - 1) return this.#resolve(oldest, { baseOffset: null, lastOffset: null, duplicate: true });
+        error.outcome = "not-applied";
+      }
+      // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
+      if (oldest.first?.early && error.retryable && !needsNewId.includes(code)) error.outcome = "unknown";
+      if (isTooLargeAfterLoss(error) && (await this.#isOldestMissing())) error.outcome = "not-applied";
+    }
+    if (!isBadContent(error) || records.length === 1) return this.#abandon(oldest, error);
+
+    // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
+    const half = records.length >> 1;
+    this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+  }
+
+  /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
+  #warnOfLoss(refusal: OncelogError): void {
+    if (!this.#identity || this.#shared.ids.name !== undefined) return;
+
+    const kept = countKeptRecords(refusal, this.#identity.epoch, this.#inKafka);
+    if (kept !== undefined && kept < this.#nextSeq) reportLoss(this.#identity, this.topic, this.partition, this.#nextSeq - kept);
+  }
+
+  /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
+  async #isOldestMissing(): Promise<boolean> {
+    if (!this.#identity) return false;
+    const { server } = this.#shared;
+    const { pid, epoch } = this.#identity;
+    const url = path("topics", this.topic, "partitions", this.partition, "producers", pid);
+    const endsBeforeOldest = (lastEpoch: number, lastSeq: number) => lastEpoch < epoch || (lastEpoch === epoch && lastSeq < this.#nextSeq);
+
+    try {
+      const stored = await server.call<Schemas["PartitionProducer"]>("GET", url, { member: "lastSeq", deadline: server.deadline() });
+      return endsBeforeOldest(stored.epoch, stored.lastSeq);
+    } catch (error) {
+      if (!(error instanceof OncelogError)) return false;
+
+      // An expired producer has no state, but may have stored the batch. The refusal then says how far it had come.
+      const { expiredAt, lastEpoch, lastSeq } = error.problem ?? {};
+      if (expiredAt) return typeof lastEpoch === "number" && typeof lastSeq === "number" && endsBeforeOldest(lastEpoch, lastSeq);
+      return this.#nextSeq === 0 && hasAnyCode(error, ["unknown-producer-id", "unknown-topic"]);
+    }
+  }
+
+  /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
+  async #abandon(oldest: Batch, error: unknown): Promise<void> {
+    const ended = await this.#endStranded(error);
+    this.#closed = hasCode(error, "topic-closed");
+    this.#endSequence(error);
+    const mayRenumber = !this.#failure && ended.length === 0 && blamesNumbers(error);
+    if (mayRenumber && (await this.#waitToRenumber())) return;
+
+    this.#renumberings = 0;
+    this.#flight.shift();
+    this.#reject(oldest, error);
+    for (const { batch, attempt } of ended) {
+      if (attempt && "answer" in attempt) this.#acknowledge(batch, attempt.answer);
+      else this.#reject(batch, undecided(error));
+    }
+  }
+
+  /**
+   * Returns false if the oldest batch has no time left for another id. One may not be enough: the lane gets the id that
+   * another lane has asked for, and a rollback may have lost that one too.
+   */
+  async #waitToRenumber(): Promise<boolean> {
+    const earlier = this.#renumberings++;
+    if (earlier === 0) return true;
+
+    const delayMs = retryDelayMs(earlier - 1);
+    if (performance.now() + delayMs > this.#deadline) return false;
+    await pause(delayMs);
+    return true;
+  }
+
+  /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
+  #endSequence(error: unknown): void {
+    const { ids } = this.#shared;
+    for (const batch of this.#flight) batch.first = undefined;
+    if (ids.name !== undefined) this.#failure ??= error; // a name has only one sequence
+    else if (hasAnyCode(error, collisions)) ids.noteCopy();
+    else if (hasAnyCode(error, [...needsNewId, "forbidden"])) this.#giveUpId();
+    else this.#fence();
+  }
+
+  /**
+   * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
+   * new numbers could store it twice, so it removes them from the flight and returns them.
+   */
+  async #endStranded(error: unknown): Promise<{ batch: Batch; attempt: Attempt<Stored> | undefined }[]> {
+    const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
+    const mayBeStored = (attempt: Attempt<Stored>) =>
+      "answer" in attempt || !isRefusal(error) || (hasAnyCode(error, collisions) && !isRefusal(attempt.error));
+    if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt))) return [];
+
+    this.#flight.length = 1;
+    return behind;
+  }
+
+  /**
+   * Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records.
+   * A new id would not do: the server learns of an epoch only from a batch that it stores, so a record that was given up
+   * before this failure could still be stored under the old id.
+   */
+  #fence(): void {
+    if (this.#identity && this.#identity.epoch < maxEpoch) this.#identity = { ...this.#identity, epoch: this.#identity.epoch + 1 };
+    else this.#giveUpId();
+    this.place = start;
+  }
+
+  /** Starts again at 0 under a new id, for when the old one is of no more use. */
+  #giveUpId(): void {
+    if (this.#identity) this.#shared.ids.giveUp(this.#identity);
+    this.#identity = undefined;
+  }
+
+  /** The batches behind the oldest end with it, so it is tried for as long as the newest of their records may be. */
+  get #deadline(): number {
+    return this.#flight.at(-1)?.records.at(-1)?.deadline ?? 0;
+  }
+
+  get #nextSeq(): number {
+    return this.place?.nextSeq ?? 0;
+  }
+
+  get #url(): string {
+    return path("topics", this.topic, "partitions", this.partition, "batches");
+  }
+}
+
+const blamesNumbers = (error: unknown): boolean => isRefusal(error) && hasAnyCode(error, needsNewId);
+const isBadContent = (error: unknown): boolean => isRefusal(error) && blamesContent(error) && !blamesNumbers(error);
+
+function closed(topic: string): OncelogError {
+  return new OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);
+}
+
+/** Returns the error for a batch that was in flight behind one that has failed. */
+function undecided(failure: unknown): unknown {
+  if (!(failure instanceof OncelogError)) return failure;
+  const detail = `this record may or may not be stored, because it was sent behind a record that has failed: ${failure.message}`;
+  return new OncelogError({ code: failure.code, detail, outcome: "unknown", retryable: failure.retryable }, failure.status);
+}

@@ -1,0 +1,65 @@
+// Gets each request's token from the program's token function.
+import { OncelogError } from "../errors.js";
+import { onAbort, reasonOf } from "../runtime/abort.js";
+import { readToken } from "./connect.js";
+import { isFromNextJs, silenceMs } from "./exchange.js";
+
+type TokenResult = string | Uint8Array | null | undefined;
+export type TokenFunction = () => TokenResult | PromiseLike<TokenResult>;
+
+export class TokenSource {
+  readonly #function: TokenFunction;
+  /** The function's last valid result, and the token in it. */
+  #last: { result: unknown; token: string } | undefined;
+
+  constructor(tokenFunction: TokenFunction) {
+    this.#function = tokenFunction;
+  }
+
+  /**
+   * Returns the current token. Once the function has worked, a failure is retried like an outage of the server. Before
+   * that, its cause is more likely a wrong setting, which the program should learn of at once.
+   */
+  async current(signal: AbortSignal | undefined): Promise<string> {
+    try {
+      return this.#tokenIn(await callInTime(this.#function, signal));
+    } catch (cause) {
+      if (isFromNextJs(cause)) throw cause;
+
+      // A call that was aborted says nothing about the function.
+      const retryable = this.#last !== undefined || Boolean(signal?.aborted);
+      const detail = `the token function failed: ${Object(cause).message ?? String(cause)}`;
+      const error = new OncelogError({ code: retryable ? "unreachable" : "unauthenticated", detail, outcome: "not-applied", retryable });
+      throw Object.assign(error, { cause });
+    }
+  }
+
+  #tokenIn(result: TokenResult): string {
+    // This way, readToken warns of an odd token only once.
+    if (typeof result === "string" && result === this.#last?.result) return this.#last.token;
+
+    const given = result ?? "";
+    if (typeof given !== "string" && !ArrayBuffer.isView(given)) throw new TypeError(`it must return a string, but its result has the type ${typeof given}`);
+    const token = given.length > 0 ? readToken(given) : "";
+    if (token === "") throw new Error("it returned no token");
+
+    this.#last = { result, token };
+    return token;
+  }
+}
+
+/** A function that never returns must not hold up its request, and all records behind it, forever. */
+function callInTime(tokenFunction: TokenFunction, signal: AbortSignal | undefined): Promise<TokenResult> {
+  let timer: ReturnType<typeof setTimeout>;
+  let unlisten: () => void;
+  const givenUp = new Promise<never>((_, reject) => {
+    timer = setTimeout(() => reject(new Error("it has not returned in time")), silenceMs);
+    unlisten = onAbort(signal, () => reject(reasonOf(signal)));
+  });
+
+  const call = async () => tokenFunction();
+  return Promise.race([givenUp, call()]).finally(() => {
+    clearTimeout(timer);
+    unlisten();
+  });
+}

@@ -1,0 +1,109 @@
+// Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
+//
+// An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget that is in use,
+// and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all
+// clients pass.
+import { onAbort } from "../runtime/abort.js";
+import { silenceMs } from "./exchange.js";
+
+/** A link of 20 kB/s carries this within the timeout. */
+const initialBytes = 512 << 10;
+/** The largest body that uses the budget for small bodies. */
+const smallBytes = 64 << 10;
+/** A body up to this size adds little to its headers, and never waits. */
+const exemptBytes = 1 << 10;
+/** A success raises a budget to at most this multiple of the bytes in flight. */
+const maxGrowthFactor = 4;
+/** Bounds the memory for uploads that timed out and were never retried. */
+const maxTimedOut = 1024;
+
+interface Upload {
+  bytes: number;
+  queuedAt: number;
+}
+
+/** Starts its uploads in order, as far as they fit into its limit. It always allows one upload. */
+class Budget {
+  limit: number;
+  inFlight = 0;
+  /** The total size of all prompt successes. */
+  promptBytes = 0;
+  lastSuccess = -Infinity;
+  /** The uploads that wait, oldest first, each with the function that wakes it. */
+  readonly waiting = new Map<Upload, () => void>();
+
+  constructor(readonly initial: number) {
+    this.limit = initial;
+  }
+
+  admitWaiting(isOverdue?: (upload: Upload) => boolean): void {
+    for (const upload of this.waiting.keys()) {
+      if (this.inFlight > 0 && this.inFlight + upload.bytes > this.limit && !isOverdue?.(upload)) return;
+      this.admit(upload);
+    }
+  }
+
+  admit(upload: Upload): void {
+    this.waiting.get(upload)?.();
+    if (this.waiting.delete(upload)) this.inFlight += upload.bytes;
+  }
+}
+
+export class Uplink {
+  readonly #giveUpAfter: number;
+  readonly #small = new Budget(initialBytes);
+  readonly #large = new Budget(initialBytes);
+  readonly #retries = new Budget(0);
+  /** A retry is recognised by its path and size. */
+  readonly #timedOut = new Set<string>();
+
+  constructor(giveUpAfter: number) {
+    this.#giveUpAfter = giveUpAfter;
+  }
+
+  /** Tells whether an upload that could as well be sent later would leave half of its budget to the others. */
+  canSpare(bytes: number): boolean {
+    const { waiting, inFlight, limit } = this.#budgetFor(bytes);
+    return bytes <= exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
+  }
+
+  /** Calls `send` when the upload may start, or when the signal is aborted. */
+  async carry<T>(path: string, body: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
+    const bytes = new TextEncoder().encode(body).length;
+    if (bytes <= exemptBytes) return send();
+    const [key, upload] = [`${path} ${bytes}`, { bytes, queuedAt: performance.now() }];
+    const budget = this.#timedOut.has(key) ? this.#retries : this.#budgetFor(bytes);
+    const admitted = new Promise<void>((wake) => budget.waiting.set(upload, wake));
+    const unlisten = onAbort(signal, () => budget.admit(upload));
+    budget.admitWaiting();
+    await admitted;
+    unlisten();
+    const [started, promptBytesAtStart] = [performance.now(), budget.promptBytes];
+    try {
+      const response = await send();
+      budget.lastSuccess = performance.now();
+      this.#timedOut.delete(key);
+      if (performance.now() - started < silenceMs / 6) {
+        budget.promptBytes += bytes;
+        budget.limit = Math.max(budget.limit, Math.min(budget.limit + 2 * bytes, maxGrowthFactor * budget.inFlight));
+      }
+      return response;
+    } catch (error) {
+      if (performance.now() - started >= silenceMs / 2 && budget.promptBytes - promptBytesAtStart < bytes) {
+        if (this.#timedOut.size >= maxTimedOut) this.#timedOut.clear();
+        this.#timedOut.add(key);
+        budget.limit = budget.initial;
+      }
+      // If the link is dead, the uploads must not run into their timeouts one after the other, long after `giveUpAfter`.
+      budget.admitWaiting(({ queuedAt }) => performance.now() - Math.max(queuedAt, budget.lastSuccess) >= this.#giveUpAfter);
+      throw error;
+    } finally {
+      budget.inFlight -= bytes;
+      budget.admitWaiting();
+    }
+  }
+
+  #budgetFor(bytes: number): Budget {
+    return bytes <= smallBytes ? this.#small : this.#large;
+  }
+}

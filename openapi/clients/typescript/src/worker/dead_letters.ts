@@ -1,0 +1,51 @@
+// Dead letters: what a worker stores in place of a record that it gives up.
+import { hasCode } from "../errors.js";
+import { encode, fromBase64, jsonType, type Outgoing } from "../record.js";
+import { path, type Schemas, type Server } from "../server.js";
+
+/**
+ * Throws if the topic is missing, and warns if the worker could not write to it. The first dead letter may come months
+ * after the start, and its refusal ends the worker.
+ */
+export async function checkDeadLetterTopic(server: Server, topic: string, signal: AbortSignal): Promise<void> {
+  const warn = (cause: string) =>
+    console.warn(`this worker will stop at its first dead letter, because it cannot write to the topic ${topic}: ${cause}`);
+  const { closedAt } = await server.call<Schemas["Topic"]>("GET", path("topics", topic), { member: "partitions", deadline: Infinity, signal });
+  if (closedAt) warn("the topic is closed");
+  try {
+    // Looking up an idempotency key needs the same rights as an append, and stores nothing.
+    await server.call("GET", path("topics", topic, "keys", "oncelog-probe"), { member: "partition", deadline: 0, signal });
+  } catch (error) {
+    if (hasCode(error, "forbidden")) warn((error as Error).message);
+  }
+}
+
+/**
+ * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
+ * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
+ * partition for ever. So the second has only them and the record key, and the third is as short as can be.
+ */
+export function deadLetters(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[] {
+  const { keyBase64, value, valueText, valueBase64, contentType } = record;
+  const key = keyBase64 === undefined ? record.key : fromBase64(keyBase64);
+  const added = { "oncelog-origin": origin, "oncelog-error": reasonOf(error, 1000), "oncelog-consumer": consumer };
+  const kept = record.headers.filter(({ name }) => !Object.hasOwn(added, name)).map(({ name, value }) => [name, value] as const);
+  const short = { ...added, "oncelog-omitted": "true" };
+  return [
+    encode(topic, valueText ?? (valueBase64 === undefined ? null : fromBase64(valueBase64)), {
+      key,
+      headers: [...kept, ...Object.entries(added)],
+      contentType: contentType ?? (value === undefined || value === null ? undefined : jsonType),
+    }),
+    encode(topic, new Uint8Array(), { key, headers: short }),
+    encode(topic, new Uint8Array(), { headers: { ...short, "oncelog-error": reasonOf(error, 100) } }),
+  ];
+}
+
+export function reasonOf(error: unknown, maxLength: number): string {
+  try {
+    return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");
+  } catch {
+    return typeof error; // anything can be thrown, even an object that cannot be a string
+  }
+}

@@ -1,0 +1,69 @@
+// What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
+import { blamesContent, blamesProducer } from "../errors.js";
+import { GeneratorError } from "../generators.js";
+import { decodeCopy, type Outgoing } from "../record.js";
+import type { Schemas } from "../server.js";
+import { deadLetters, reasonOf } from "./dead_letters.js";
+import type { Subscription } from "./job.js";
+
+const maxDelayMs = 60_000;
+
+/** A failed attempt. Anything can be thrown, even undefined. */
+export interface Failure {
+  partition: number;
+  record: Schemas["StoredRecord"];
+  /** Counted from 1. */
+  attempt: number;
+  error: unknown;
+  /** The record gets no further attempt, provided that there is a dead-letter topic. */
+  shed?: boolean;
+}
+
+const originOf = ({ topic }: Subscription, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
+
+/**
+ * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ *
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
+ * place of a function stops them at once.
+ */
+export function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): { delayMs: number; letters?: Outgoing[] } {
+  const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
+  const { retryDelayMs } = of;
+  if (error instanceof GeneratorError) {
+    of.fail(error);
+    return { delayMs: retryDelayMs };
+  }
+
+  const origin = originOf(of, partition, record);
+  if (onError) onError(error, decodeCopy(partition, record, raw), attempt);
+  else console.warn("%s: attempt %d has failed:", origin, attempt, error);
+
+  const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
+  const delayMs = delay * (0.8 + 0.4 * Math.random());
+  const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
+  if ((attempt > 1 || givesUp) && blamesProducer(error)) {
+    of.fail(error);
+    return { delayMs };
+  }
+
+  if (!givesUp) return { delayMs };
+  return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
+}
+
+/** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
+export function logStoredLetter(of: Subscription, { partition, record, attempt, error }: Failure): void {
+  const [origin, reason] = [originOf(of, partition, record), reasonOf(error, 1000)];
+  console.warn(`${origin}: the record has become a dead letter in the topic ${of.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
+}
+
+/** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
+export async function storeLetter<T>(letters: Outgoing[], store: (letter: Outgoing[]) => Promise<T>): Promise<T> {
+  try {
+    return await store(letters.slice(0, 1));
+  } catch (error) {
+    if (!blamesContent(error) || letters.length === 1) throw error;
+    return storeLetter(letters.slice(1), store);
+  }
+}

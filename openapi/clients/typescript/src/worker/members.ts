@@ -1,0 +1,172 @@
+// The member names under which a worker claims, and the release of the leases that it no longer wants.
+//
+// A claim ends all leases of its member, so a name is used again only when the worker has finished with all of them. Single
+// leases are released by their generation. A whole name is released if it may have leases that the worker does not know,
+// or if the server cannot release by generation.
+import { OncelogError } from "../errors.js";
+import type { Attempt, Schemas } from "../server.js";
+import type { Subscription } from "./job.js";
+
+/** How the server knows a lease. */
+export interface LeaseId {
+  readonly member: string;
+  readonly generation: number;
+}
+
+export interface ReleaseFields {
+  member: string;
+  release?: number[];
+}
+
+/** Sends a claim for no partitions, once. */
+type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
+
+const maxReleasesPerRequest = 1_024;
+const retryDelayMs = 1_000;
+
+export const generationsOf = (leases: LeaseId[]): number[] => leases.map(({ generation }) => generation);
+
+/** Tells whether a request has reached a server before oncelog 0.15, as it can after a downgrade or among mixed gateways. */
+export const refusesReleaseField = (error: unknown): boolean =>
+  error instanceof OncelogError &&
+  (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
+
+export class Members {
+  readonly #of: Subscription;
+  readonly #workerName: string;
+  readonly #held: ReadonlySet<LeaseId>;
+  readonly #send: SendRelease;
+  readonly #leasesToRelease: LeaseId[] = [];
+  /** Each is released once the worker holds no lease under it. */
+  readonly #namesToRelease = new Set<string>();
+  /** The releases in flight, by their member. A new claim under such a name could be ended by that release. */
+  readonly #releasing = new Map<string, Promise<void>>();
+  /** The members whose claim is in flight. */
+  readonly #claiming = new Set<string>();
+  #hasClaimed = false;
+  #isReleaseScheduled = false;
+  #retryTimer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(of: Subscription, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease) {
+    this.#of = of;
+    this.#workerName = workerName;
+    this.#held = held;
+    this.#send = send;
+  }
+
+  /** Returns the name for a claim, and the leases that it has to release. What it cannot release is released here. */
+  beginClaim(): { member: string; release: LeaseId[] } {
+    const member = this.#releasableNames()[0] ?? this.#unusedName("");
+    this.#namesToRelease.delete(member);
+    this.#claiming.add(member);
+    this.#hasClaimed = true;
+
+    const release = this.#leasesToRelease.splice(0, maxReleasesPerRequest);
+    this.#releaseNow();
+    return { member, release };
+  }
+
+  endClaim(member: string): void {
+    this.#claiming.delete(member);
+  }
+
+  /** Releases leases with the next claim, which saves a write. A claim in flight may wait for seconds, so then they go alone. */
+  releaseLeases(leases: LeaseId[]): void {
+    this.#leasesToRelease.push(...leases);
+    if (this.#claiming.size > 0) this.flush();
+  }
+
+  /** Releases a name that may have unknown leases, once its known ones have ended. */
+  releaseName(member: string): void {
+    this.#namesToRelease.add(member);
+  }
+
+  /** Releases the leases under the worker's names that it does not know. Otherwise their partitions would wait until they expire. */
+  releaseStrays(positions: Schemas["ConsumerPosition"][]): void {
+    const known = new Set(generationsOf([...this.#held, ...this.#leasesToRelease]));
+    for (const { holder, generation } of positions) {
+      if (holder?.match(/^(.*)\.\d+$/)?.[1] !== this.#workerName) continue;
+      if (generation === null || known.has(generation) || this.#claiming.has(holder)) continue;
+
+      this.releaseName(holder);
+      if (this.#hasClaimed) this.#leasesToRelease.push({ member: holder, generation }); // a failing record can keep the name in use for ever
+    }
+
+    // Strays before the first claim belong to an earlier process, which one of their records may have crashed. The server splits
+    // up such partitions only if they are released by name, and not by a claim for new ones.
+    if (!this.#hasClaimed) this.#releaseNow();
+  }
+
+  /** Sends the pending releases without waiting for a claim. Leases that end at the same moment share a request. */
+  flush(): void {
+    if (this.#isReleaseScheduled) return;
+    this.#isReleaseScheduled = true;
+    Promise.resolve().then(() => {
+      this.#isReleaseScheduled = false;
+      this.#releaseNow();
+    });
+  }
+
+  /** Sends the pending releases, and waits for them. Those that fail get a second attempt. */
+  async close(): Promise<void> {
+    for (let attempt = 0; attempt < 2; attempt++) {
+      this.#releaseNow();
+      while (this.#releasing.size > 0) await Promise.all(this.#releasing.values());
+    }
+    clearTimeout(this.#retryTimer);
+  }
+
+  #releaseNow(): void {
+    for (const member of this.#releasableNames()) {
+      this.#namesToRelease.delete(member);
+      this.#startRelease({ member }, () => this.releaseName(member));
+    }
+
+    while (this.#leasesToRelease.length > 0) {
+      const leases = this.#leasesToRelease.splice(0, maxReleasesPerRequest);
+      // These names never claim, so a late copy of the request ends no other lease.
+      this.#startRelease({ member: this.#unusedName("r"), release: generationsOf(leases) }, () => this.#leasesToRelease.push(...leases));
+    }
+  }
+
+  #startRelease(fields: ReleaseFields, requeue: () => void): void {
+    const released = this.#send(fields).then((attempt) => {
+      this.#releasing.delete(fields.member);
+      if (!("error" in attempt)) return;
+
+      requeue();
+      if (fields.release && refusesReleaseField(attempt.error)) {
+        this.#of.releasesByGeneration = false;
+        return this.#releaseNow();
+      }
+      this.#retryTimer ??= setTimeout(() => {
+        this.#retryTimer = undefined;
+        this.#releaseNow();
+      }, Math.max(retryDelayMs, attempt.retryAfterMs));
+    });
+    this.#releasing.set(fields.member, released);
+  }
+
+  /** Returns the names that can be released now. For an older server, it first replaces the pending leases with their names. */
+  #releasableNames(): string[] {
+    if (!this.#of.releasesByGeneration) {
+      for (const { member } of this.#leasesToRelease.splice(0)) this.releaseName(member);
+    }
+    if (this.#namesToRelease.size === 0) return [];
+
+    const inUse = this.#namesInUse();
+    return [...this.#namesToRelease].filter((member) => !inUse.has(member));
+  }
+
+  #unusedName(prefix: string): string {
+    const inUse = this.#namesInUse();
+    for (let n = 0; ; n++) {
+      const member = `${this.#workerName}.${prefix}${n}`;
+      if (!inUse.has(member)) return member;
+    }
+  }
+
+  #namesInUse(): Set<string> {
+    return new Set([...Array.from(this.#held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
+  }
+}

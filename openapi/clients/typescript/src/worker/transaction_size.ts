@@ -1,0 +1,111 @@
+// Divides a worker's results among transactions beforehand. The server would refuse one that exceeds its limits, and a
+// refused transaction fails its health check.
+import { type Outgoing, route } from "../record.js";
+import type { Shape } from "../topics.js";
+import type { Subscription } from "./job.js";
+
+/** The server's limits for one transaction. A destination is a partition that gets records. */
+const maxDestinations = 100;
+export const maxCommits = 1_000;
+/** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+const maxBytes = 800 << 10;
+
+type TopicLimits = Pick<Shape, "partitions" | "maxBatchBytes">;
+
+/** For a topic whose lookup has failed. The transaction reports the error. */
+const assumedLimits: TopicLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
+
+/** What one result takes up in a transaction. */
+interface SizedResult {
+  destination: string;
+  bytes: number;
+  maxBatchBytes: number;
+}
+
+/** The handled records of one partition, with the results of each. */
+interface Source {
+  lease: { partition: number };
+  results: Outgoing[][];
+}
+
+/** Sources that fit into one transaction, or a single source with the number of its records in each of several transactions. */
+export type Group<T> = { together: T[] } | { alone: T; counts: number[] };
+
+/** No source is in two groups, so the groups can be committed in parallel. */
+export async function splitForTransactions<T extends Source>(of: Subscription, sources: T[]): Promise<Group<T>[]> {
+  const records: Outgoing[] = [];
+  for (const { results } of sources) for (const sent of results) for (const record of sent) records.push(record);
+  const limits = await lookUpLimits(of, records);
+  if (sources.length <= maxCommits && fitsHoweverRouted(records, [...limits.values()])) return [{ together: sources }];
+
+  const groups: Group<T>[] = [];
+  const small = new Map<T, SizedResult[]>();
+  for (const source of sources) {
+    const sized = source.results.map((sent) => sent.map((record) => measure(record, limits, source.lease.partition)));
+    const counts = countsThatFit(sized, Infinity);
+    if (counts.length > 1) groups.push({ alone: source, counts });
+    else small.set(source, sized.flat());
+  }
+
+  const rest = [...small.keys()];
+  for (const count of countsThatFit([...small.values()], maxCommits)) groups.push({ together: rest.splice(0, count) });
+  return groups;
+}
+
+async function lookUpLimits({ topics, stop }: Subscription, records: Outgoing[]): Promise<Map<string, TopicLimits>> {
+  const limits = new Map<string, TopicLimits>();
+  for (const { topic } of records) {
+    if (!limits.has(topic)) limits.set(topic, await topics.get(topic, { signal: stop }).catch(() => assumedLimits));
+  }
+  return limits;
+}
+
+/** Saves measuring each record in the usual case of small results for few partitions. */
+function fitsHoweverRouted(records: Outgoing[], limits: TopicLimits[]): boolean {
+  const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
+  const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // in UTF-8
+  const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
+  return isSmall && Math.min(partitions, records.length) <= maxDestinations;
+}
+
+function measure(record: Outgoing, limits: Map<string, TopicLimits>, sourcePartition: number): SizedResult {
+  const { partitions, maxBatchBytes } = limits.get(record.topic) ?? assumedLimits;
+  const isAscii = !/[\u0080-\uffff]/.test(record.json);
+  const bytes = isAscii ? record.json.length : new TextEncoder().encode(record.json).length;
+  return { destination: `${record.topic}/${route(record, partitions, () => sourcePartition)}`, bytes, maxBatchBytes };
+}
+
+/** Takes the results of each item, and returns how many consecutive items go into each transaction. */
+function countsThatFit(items: SizedResult[][], maxItems: number): number[] {
+  const counts: number[] = [];
+  let size = new TransactionSize();
+  let count = 0;
+  for (const results of items) {
+    const fits = size.add(results) && count < maxItems;
+    if (count > 0 && !fits) {
+      counts.push(count);
+      size = new TransactionSize();
+      size.add(results);
+      count = 0;
+    }
+    count++;
+  }
+  return count > 0 ? [...counts, count] : counts;
+}
+
+class TransactionSize {
+  readonly #bytesByDestination = new Map<string, number>();
+  #bytes = 0;
+
+  /** Counts results, and returns false if they exceed a limit. */
+  add(results: SizedResult[]): boolean {
+    let batchesFit = true;
+    for (const { destination, bytes, maxBatchBytes } of results) {
+      const batchBytes = (this.#bytesByDestination.get(destination) ?? 0) + bytes;
+      this.#bytesByDestination.set(destination, batchBytes);
+      this.#bytes += bytes;
+      batchesFit &&= batchBytes <= maxBatchBytes;
+    }
+    return batchesFit && this.#bytes <= maxBytes && this.#bytesByDestination.size <= maxDestinations;
+  }
+}

@@ -1,0 +1,122 @@
+// Workers: they call a handler for each record of a consumer, and commit what is done. This file starts them.
+import { invalid } from "../errors.js";
+import { randomName } from "../json.js";
+import { askLimits } from "../limits.js";
+import { copyOptions } from "../options.js";
+import { startText } from "../reader.js";
+import { onAbort } from "../runtime/abort.js";
+import { untilInterrupt } from "../runtime/process.js";
+import { path, type Schemas } from "../server.js";
+import { nameOf, numberOption } from "../slips.js";
+import { WriteTimes } from "./claim_policy.js";
+import { checkDeadLetterTopic } from "./dead_letters.js";
+import { type Handle, retainedOptions, type Subscription, type WorkOptions } from "./job.js";
+import { PageLimits } from "./page_limits.js";
+import { ConcurrentWorker } from "./pool.js";
+import { SerialWorker } from "./serial.js";
+
+const maxConcurrency = 256;
+
+/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
+export async function runWorkers(
+  target: Pick<Subscription, "server" | "writer" | "topics" | "topic" | "consumer"> & { transforms: boolean },
+  handle: Handle,
+  options: WorkOptions,
+): Promise<void> {
+  const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
+  const [topic, consumer] = [nameOf("topic", target.topic), nameOf("consumer", target.consumer)];
+  const leaseMs = numberOption("leaseMs", options.leaseMs ?? undefined, 30_000);
+  const retryDelayMs = numberOption("retryDelayMs", options.retryDelayMs, 1_000); // null counts as 0
+  const maxRecords = numberOption("maxRecords", options.maxRecords ?? undefined, 1_000);
+  // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
+  const isNamed = (options.member ?? "") !== "";
+  const member = isNamed ? options.member : randomName();
+
+  if (!(workers >= 1 && maxAttempts >= 1)) throw invalid("workers and maxAttempts must be at least 1");
+  if (maxRecords < 1) throw invalid(`maxRecords must be at least 1, but is ${maxRecords}`);
+  checkConcurrency(concurrency, workers, target.transforms);
+  if (deadLetterTopic === topic) throw invalid("the dead-letter topic must differ from the topic that the worker reads");
+
+  const halt = new AbortController();
+  const errors: unknown[] = [];
+  const subscription: Subscription = {
+    ...target,
+    topic,
+    consumer,
+    handle,
+    options: copyOptions(options, retainedOptions),
+    isNamed,
+    maxRecords,
+    retryDelayMs,
+    pageLimits: new PageLimits(),
+    writeTimes: new WriteTimes(),
+    claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
+    stop: halt.signal,
+    halt: () => halt.abort(),
+    fail(error) {
+      errors.push(error);
+      halt.abort();
+    },
+    onTrimmed:
+      options.onTrimmed ??
+      ((partition, n) => console.warn(`${topic}, partition ${partition}: retention has deleted ${n} records before ${consumer} got them`)),
+    onLeaseLost:
+      options.onLeaseLost ??
+      ((partition, { message }) => console.warn(`${topic}, partition ${partition}: a commit was not confirmed, so records may come again: ${message}`)),
+  };
+  const work = async () => {
+    await prepare(subscription, target.transforms);
+    const running = Array.from({ length: workers }, (_, n) => {
+      const name = `${member}-${n}`;
+      return (concurrency > 1 ? new ConcurrentWorker(subscription, name, concurrency) : new SerialWorker(subscription, name)).run();
+    });
+    await Promise.all(running);
+    if (errors.length > 0) throw errors[0];
+  };
+  if (!signal) return untilInterrupt(work, subscription.halt);
+  const unlisten = onAbort(signal, subscription.halt);
+  return work().finally(unlisten);
+}
+
+function checkConcurrency(concurrency: number, workers: number, transforms: boolean): void {
+  if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > maxConcurrency) {
+    throw invalid(`concurrency must be a whole number from 1 to ${maxConcurrency}`);
+  }
+  if (concurrency === 1) return;
+  if (transforms) throw invalid("transform cannot take concurrency, because it commits its results in order; use workers");
+  if (workers > 1) throw invalid("concurrency cannot be combined with several workers; it already covers all partitions");
+}
+
+/** Asks the server what the workers have to know before their first claim. */
+async function prepare(of: Subscription, transforms: boolean): Promise<void> {
+  const { server, claim, stop } = of;
+  const { concurrency = 1, deadLetterTopic } = of.options;
+  try {
+    if (deadLetterTopic !== undefined) await checkDeadLetterTopic(server, deadLetterTopic, stop);
+    const limits = await askLimits(server, Infinity, stop);
+    if (concurrency > 1) limits.require("done", "concurrency", "0.7");
+    // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
+    // Every server that releases by generation accepts it.
+    if (limits.closesTopics || limits.releasesByGeneration) claim.untilClosed = true;
+    of.onGateway = limits.isGateway;
+    of.takesPositions = limits.takesPositions;
+    of.releasesByGeneration = limits.releasesByGeneration;
+    of.commitsWithin = limits.commitsWithin;
+    of.maxDoneRanges = limits.maxDoneRanges;
+    await warnOfIdleWorkers(of, transforms);
+  } catch (error) {
+    if (!stop.aborted) throw error;
+  }
+}
+
+async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 } }: Subscription, transforms: boolean): Promise<void> {
+  if (workers <= 1) return;
+  const request = { member: "partitions", deadline: Infinity, signal: stop };
+  const about = await server.call<Schemas["Topic"]>("GET", path("topics", topic), request).catch(() => {}); // the claim says what is wrong
+  if (!about || workers <= about.partitions) return;
+  const { partitions } = about;
+  const advice = transforms
+    ? "transform handles one record of a partition at a time, and concurrency is only for work"
+    : "to handle several records of a partition at once, use concurrency instead of workers";
+  console.warn(`${topic} has ${partitions} partition${partitions === 1 ? "" : "s"}, so only ${partitions} of the ${workers} workers can have work; ${advice}`);
+}
