@@ -266,6 +266,7 @@ func FuzzCheckNotBatch(f *testing.F) {
 
 	for _, rule := range mistakenBatchRules {
 		f.Add(rule.example)
+		f.Add(multipartForm(filePart(rule.example)))
 		f.Add(compress(f, "gzip", rule.example))
 		f.Add(compress(f, "zstd", rule.example))
 	}
