@@ -50,12 +50,15 @@ type docsPage struct {
 // browserTimeout allows for a busy machine with two cores. The tests wait only as long as they must.
 const browserTimeout = 8 * time.Minute
 
-// openDocs starts a server and a browser. When the test ends, no page may have written an error to the console,
-// violated its content security policy, or sent a request to another host.
+// openDocs starts a server and a browser.
 func openDocs(t *testing.T) *docsPage {
 	t.Helper()
-	chromium := testenv.FindChromium(t)
+	return openBrowser(t, newAPI(t))
+}
 
+// newAPI returns the handler of a server with an empty store.
+func newAPI(t *testing.T) *server.Server {
+	t.Helper()
 	key, err := webhook.KeyIn(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
@@ -74,7 +77,15 @@ func openDocs(t *testing.T) *docsPage {
 	t.Cleanup(func() { st.Close() })
 	api.Serve(st)
 	t.Cleanup(api.Drain)
-	s := httptest.NewServer(api)
+	return api
+}
+
+// openBrowser serves a handler, and starts a browser. When the test ends, no page may have written an error to the
+// console, violated its content security policy, or sent a request to another host.
+func openBrowser(t *testing.T, handler http.Handler) *docsPage {
+	t.Helper()
+	chromium := testenv.FindChromium(t)
+	s := httptest.NewServer(handler)
 	t.Cleanup(s.Close)
 
 	options := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(chromium),
@@ -119,10 +130,18 @@ func (p *docsPage) watch(event any) {
 			p.noteViolation("log: %s %s", e.Entry.Text, e.Entry.URL)
 		}
 	case *network.EventRequestWillBeSent:
-		if !strings.HasPrefix(e.Request.URL, p.url+"/") && !strings.HasPrefix(e.Request.URL, "data:") {
+		target := strings.Replace(e.Request.URL, "//"+proxyUser+":"+proxyPassword+"@", "//", 1)
+		if !strings.HasPrefix(target, p.url+"/") && !strings.HasPrefix(target, "data:") {
 			p.noteViolation("a request to %s", e.Request.URL)
 		}
 	}
+}
+
+// expectFailure tolerates the browser's complaints that contain words, for the rest of the test.
+func (p *docsPage) expectFailure(words string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.expectedFailure = words
 }
 
 func (p *docsPage) noteViolation(format string, args ...any) {
@@ -567,9 +586,7 @@ func TestPolicyBlocksOtherOrigins(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	p.mu.Lock()
-	p.expectedFailure = u.Host // the browser may log the violation after the page has seen it
-	p.mu.Unlock()
+	p.expectFailure(u.Host) // the browser may log the violation after the page has seen it
 
 	for _, path := range []string{"/docs", "/problems"} {
 		p.run(chromedp.Navigate(p.url + path))

@@ -5,6 +5,9 @@ import { formsPlugin, simplifyForms } from "./docs-forms.js";
 // The path of the server without the last slash: "", or "/log" behind a proxy.
 const root = new URL(".", location.href).pathname.slice(0, -1);
 
+// A path alone would inherit a user name and a password from the page's address, and fetch refuses a URL that has them.
+const serverURL = location.origin + root;
+
 // Create first and delete last, so that the examples work from top to bottom.
 const methodOrder = ["post", "get", "put", "patch", "delete"];
 
@@ -66,8 +69,8 @@ function use(pid, part = spec) {
 }
 
 async function show() {
-  spec = JSON.parse((await (await fetch(`${root}/openapi-3.0.json`)).text()).replaceAll('"orders"', JSON.stringify(topic)));
-  spec.servers[0].url = root || "/"; // even if the proxy does not tell the server its prefix
+  spec = JSON.parse((await (await fetch(`${serverURL}/openapi-3.0.json`)).text()).replaceAll('"orders"', JSON.stringify(topic)));
+  spec.servers[0].url = serverURL; // even if the proxy does not tell the server its prefix
   // Swagger UI fills in only the examples of parameters, and the document gives optional ones none.
   spec.paths["/topics/{topic}/records"].post.parameters.find((p) => p.name === "Idempotency-Key").example = "order-17";
   simplifyForms(spec);

@@ -6,6 +6,12 @@ import { storedText } from "./storage.js";
 /** The path of the server without the last slash: "", or "/log" behind a proxy. */
 export const root = new URL("..", import.meta.url).pathname.slice(0, -1);
 
+/**
+ * The URL of the server without the last slash. Requests need it, because a path alone would inherit a user name and a
+ * password from the page's address, and fetch refuses a URL that has them.
+ */
+export const serverURL = new URL(import.meta.url).origin + root;
+
 const storedToken = storedText("sessionStorage", "oncelog.token");
 
 /** Sets the token. It is kept until the tab is closed. */
@@ -47,7 +53,7 @@ export function query(params) {
 export async function send(method, url, body, signal, fields = {}) {
   const headers = { ...credentials(), ...fields, ...(body === undefined ? {} : { "Content-Type": "application/json" }) };
   try {
-    return await fetchText(root + url, { method, body, headers, signal, cache: "no-store" });
+    return await fetchText(serverURL + url, { method, body, headers, signal, cache: "no-store" });
   } catch (error) {
     signal?.throwIfAborted();
     throw error instanceof ConnectionError ? noAnswer() : error;

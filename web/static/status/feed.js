@@ -1,6 +1,6 @@
 // The page's feed of samples and status reports, from GET /events.
 
-import { credentials, root } from "./api.js";
+import { credentials, serverURL } from "./api.js";
 import { ConnectionError, fetchWithIdleTimeout } from "./silence.js";
 
 /** @typedef {(kind: string, value: unknown) => void} Listener */
@@ -56,7 +56,7 @@ export async function follow(listener) {
     if (lastEventID !== "") {
       headers["Last-Event-ID"] = lastEventID;
     }
-    const outcome = await fetchWithIdleTimeout(`${root}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
+    const outcome = await fetchWithIdleTimeout(`${serverURL}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
     if (outcome !== "polled") {
       listener("state", outcome);
     }

@@ -3,7 +3,9 @@
 // parse the modules.
 
 (() => {
-  const ownScripts = new URL(".", /** @type {HTMLScriptElement} */ (document.currentScript).src).href;
+  // The folder's URL can have a user name and a password, which browsers leave out of some error reports.
+  const folder = new URL(".", /** @type {HTMLScriptElement} */ (document.currentScript).src);
+  const ownScripts = folder.host + folder.pathname;
 
   /**
    * @param {unknown} error
