@@ -15,8 +15,9 @@ var advisoryFields = regexp.MustCompile(`(?s)^- \*\*Releases:\*\* ([^\n]+)\n` +
 
 // advisoryTables has the start of each table of advisories, by its heading.
 var advisoryTables = map[string]string{
-	"Other faults": "If one of these affected you, compare the records with their source, " +
-		"and resend any that are missing.\n\n" +
+	"Other faults": "If one of these affected you, compare the records with their source. " +
+		"Resend any that are missing or wrong. " +
+		"Undo the effects of any that were wrong, stored twice or handled twice.\n\n" +
 		"| Fault | Releases | You are affected if |\n|---|---|---|\n",
 	"Mistakes in the manual": "| Mistake | Releases | What to do |\n|---|---|---|\n",
 }
@@ -108,9 +109,9 @@ func affectedReleasesOf(t *testing.T, title, text string) []string {
 		return []string{fields[1]}
 	}
 
-	rows, hasStart := strings.CutPrefix(text, start)
+	_, rows, hasStart := strings.Cut(text, start)
 	if !hasStart {
-		t.Errorf("%q has the text\n%s\nwant it to begin with\n%s", title, text, start)
+		t.Errorf("%q has the text\n%s\nwant its table to begin with\n%s", title, text, start)
 		return nil
 	}
 
