@@ -13,7 +13,6 @@ import threading
 import zlib
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from pathlib import Path
 from unittest.mock import patch
 
 import duckdb
@@ -27,7 +26,7 @@ DOCUMENTS = ['{ "a" : 1.0,\r\n"b": 1e2 }', '{"n":12345678901234567890}', '"\\u00
 
 
 def with_duckdb(url, query=""):
-    shell(blocks("Export a topic", "sh", url)[1].replace("escape=none", "escape=none" + query))
+    shell(blocks("DuckDB", "sh", url)[0].replace("escape=none", "escape=none" + query))
     db = duckdb.connect(config={"autoinstall_known_extensions": False})
     db.execute(blocks("DuckDB", "sql")[0])
     return db
@@ -40,8 +39,9 @@ def with_pandas(url, query=""):
 
 
 def with_jq(url):
-    shell(blocks("jq", "sh", url)[0])
-    return json.loads(Path("orders.json").read_text())
+    """Follows the advice of find.md: download the .gz version, and unpack it before you load it."""
+    shell(f"curl -fsS -o orders.ndjson.gz {url}/topics/orders/export.ndjson.gz && gunzip -f orders.ndjson.gz")
+    return json.loads(shell("jq --slurp . orders.ndjson"))
 
 
 def with_psql(url):
@@ -127,11 +127,10 @@ class WholeExportTest(Case):
                     self.assertEqual(*(json.loads(text, parse_int=float) for text in (json.dumps(r["value"]), value)))
 
     def test_output_is_as_printed(self):
-        server, _ = self.serve()
-        shell("set -e\n" + "".join(blocks("Export a topic", "sh", server.url)[:2]))
-        output = Path("orders.csv").read_text()
-        [printed] = blocks("Export a topic", "text")
-        self.assertEqual(*(re.sub(r"\d+-\d+-\d+T[\d:.]+Z", "TIME", text) for text in (output, printed)))
+        server, log = self.serve()
+        log.create_topic("orders")
+        log.append("orders", {"order": 17}, key="anna")
+        log.append("orders", "paid")
         [printed] = blocks("With curl and psql", "text")
         self.assertEqual([with_psql(server.url), with_psql(server.url)], [printed, printed.replace("COPY 2", "COPY 0")])
 
@@ -139,7 +138,8 @@ class WholeExportTest(Case):
         server, log = self.serve(scopes=("admin", "consume"))
         log.create_topic("orders")
         log.append("orders", "paid")
-        answer = shell(blocks("Export a topic", "sh", server.url)[2], ONCELOG_TOKEN=server.tokens["consume"])
+        [command] = blocks("A tool that accepts only a URL", "sh", server.url)
+        answer = shell(command, ONCELOG_TOKEN=server.tokens["consume"])
         query = "&ticket=" + json.loads(answer)["ticket"]
         with with_duckdb(server.url, query) as db:
             self.assertEqual(db.execute("SELECT value FROM orders").fetchall(), [("paid",)])
