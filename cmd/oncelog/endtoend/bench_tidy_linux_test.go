@@ -9,28 +9,23 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
-	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// These benchmarks measure what tidying saves and what it costs. Run them with -benchtime 1x.
 var (
-	tidyScale    = flag.Float64("tidy.scale", 1, "factor for the sizes and times of BenchmarkTidy…")
+	tidyScale    = flag.Float64("tidy.scale", 1, "factor for the number of appends in BenchmarkTidySizes")
 	tidyWebhooks = flag.String("tidy.webhooks", "",
 		"api.github.com/index.json of npm's @octokit/webhooks-examples; default: made-up events")
 )
 
-func scaled[N int | time.Duration](n N) N { return max(N(float64(n)**tidyScale), 1) }
+func scaled(n int) int { return max(int(float64(n)**tidyScale), 1) }
 
 const tidyWriters = 64
 
@@ -124,36 +119,29 @@ func encodeEventBatches(n, records int, event func(*rand.Rand) []byte) (batches 
 	return batches, payload / n
 }
 
-// load appends to the topic t from many goroutines. It calls before(n) ahead of append n and after(n) behind it, and
-// stops once before returns false.
-func (g *serverProcess) load(batches [][]byte, keyed bool, before func(n int) bool, after func(n int)) {
-	g.tb.Helper()
-	var next atomic.Int64
-	writers, ctx := errgroup.WithContext(g.tb.Context())
-	for range tidyWriters {
+// startLoadedServer starts a server, and appends the batches to its topic t from many goroutines. If keyed is set, each
+// append has an idempotency key.
+func startLoadedServer(b *testing.B, batches [][]byte, keyed bool) *serverProcess {
+	b.Helper()
+	g := newServerProcess(b)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	writers, ctx := errgroup.WithContext(b.Context())
+	writers.SetLimit(tidyWriters)
+	for n, encoded := range batches {
 		writers.Go(func() (err error) {
-			for n := int(next.Add(1) - 1); err == nil && before(n); n = int(next.Add(1) - 1) {
-				if keyed {
-					_, err = g.client.AppendKeyed(ctx, "t", 0, strconv.Itoa(n), batches[n%len(batches)])
-				} else {
-					_, err = g.client.AppendBatch(ctx, "t", 0, nil, batches[n%len(batches)])
-				}
-				after(n)
+			if keyed {
+				_, err = g.client.AppendKeyed(ctx, "t", 0, strconv.Itoa(n), encoded)
+			} else {
+				_, err = g.client.AppendBatch(ctx, "t", 0, nil, encoded)
 			}
 			return err
 		})
 	}
 
 	if err := writers.Wait(); err != nil {
-		g.tb.Fatal(err)
+		b.Fatal(err)
 	}
-}
-
-func startLoadedServer(b *testing.B, batches [][]byte, keyed bool, appends int) *serverProcess {
-	b.Helper()
-	g := newServerProcess(b)
-	g.createTopic("t", 1, openapi.TopicConfig{})
-	g.load(batches, keyed, func(n int) bool { return n < appends }, func(int) {})
 	return g
 }
 
@@ -173,15 +161,7 @@ func (g *serverProcess) timeTidyRound() time.Duration {
 	return time.Since(start)
 }
 
-// measureAppendRate appends as fast as possible for some time, and returns the appends per second.
-func (g *serverProcess) measureAppendRate(batches [][]byte, d time.Duration) float64 {
-	var done atomic.Int64
-	start := time.Now()
-	g.load(batches, false, func(int) bool { return time.Since(start) < d }, func(int) { done.Add(1) })
-	return float64(done.Load()) / time.Since(start).Seconds()
-}
-
-// BenchmarkTidySizes reports the allocated bytes of oncelog.db for each byte of payload.
+// BenchmarkTidySizes reports the allocated bytes of oncelog.db for each byte of payload. Run it with -benchtime 1x.
 func BenchmarkTidySizes(b *testing.B) {
 	for _, c := range []struct {
 		name             string
@@ -196,139 +176,11 @@ func BenchmarkTidySizes(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			batches, payload := encodeEventBatches(scaled(c.appends), c.records, c.event)
-			g := startLoadedServer(b, batches, c.records == 1, len(batches))
+			g := startLoadedServer(b, batches, c.records == 1)
 			b.ReportMetric(g.packAll().Seconds(), "s/tidying")
 			allocated := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
 			b.ReportMetric(float64(allocated)/float64(payload*len(batches)), "bytes/byte")
 			b.ReportMetric(float64(allocated)/(1<<20), "MiB")
 		})
 	}
-}
-
-// BenchmarkTidyReads compares reading a topic from its start before and after it is packed.
-//
-// Run it with -benchtime 1x and -tidy.webhooks.
-func BenchmarkTidyReads(b *testing.B) {
-	batches, _ := encodeEventBatches(scaled(5000), 1, webhookEvents(b))
-	g := startLoadedServer(b, batches, false, len(batches))
-	bestReadTime := func(binary bool) time.Duration {
-		best := time.Hour
-		for range 3 {
-			start := time.Now()
-			for cursor, more := "", true; more; {
-				read := producer.Read{Cursor: cursor, Limit: 10_000}
-				var err error
-				if binary {
-					var page producer.BatchList
-					page, err = g.client.ReadBatches(b.Context(), "t", 0, read)
-					cursor, more = page.Cursor, page.NextOffset < page.HighWatermark
-				} else {
-					var page openapi.RecordList
-					page, err = g.client.Records(b.Context(), "t", 0, read)
-					cursor, more = page.Cursor, page.NextOffset < page.HighWatermark
-				}
-				if err != nil {
-					b.Fatal(err)
-				}
-			}
-			best = min(best, time.Since(start))
-		}
-
-		return best
-	}
-
-	g.restart(false) // the first round comes ten seconds later
-	size := int64(g.metricValue(b, "oncelog_store_allocated_bytes"))
-	plainBinary, plainJSON := bestReadTime(true), bestReadTime(false)
-	if int64(g.metricValue(b, "oncelog_store_allocated_bytes")) < size {
-		b.Fatal("the server tidied before the unpacked reads were done; lower -tidy.scale")
-	}
-
-	g.packAll()
-	b.ReportMetric(plainBinary.Seconds()/bestReadTime(true).Seconds(), "binary-rate/unpacked")
-	b.ReportMetric(plainJSON.Seconds()/bestReadTime(false).Seconds(), "json-rate/unpacked")
-}
-
-// BenchmarkTidyLatency appends at half the highest rate, and compares the 99th percentile during rounds with that between them.
-//
-// Run it with -benchtime 1x.
-func BenchmarkTidyLatency(b *testing.B) {
-	batches, _ := encodeEventBatches(1000, 1, kibibyteEvent)
-	g := startLoadedServer(b, batches, false, 1000)
-	g.packAll()
-	interval := time.Duration(2 * float64(time.Second) / g.measureAppendRate(batches, scaled(5*time.Second)))
-
-	var mu sync.Mutex
-	var times [2][]time.Duration // between and during rounds
-	var during, ended atomic.Int32
-	var rounds sync.WaitGroup
-	rounds.Go(func() {
-		defer ended.Store(1)
-		for i := range int64(5) {
-			time.Sleep(scaled(10 * time.Second))
-			// Erase a record, so that the round runs all of its steps.
-			if _, err := g.client.Erase(b.Context(), "t", 0, openapi.EraseRequest{Offsets: []int64{i}}); err != nil {
-				b.Error(err)
-			}
-			during.Store(1)
-			g.timeTidyRound()
-			during.Store(0)
-		}
-	})
-
-	start := time.Now()
-	due := func(n int) time.Time { return start.Add(time.Duration(n) * interval) }
-	g.load(batches, false, func(n int) bool { time.Sleep(time.Until(due(n))); return ended.Load() == 0 }, func(n int) {
-		mu.Lock()
-		defer mu.Unlock()
-		phase := during.Load()
-		times[phase] = append(times[phase], time.Since(due(n)))
-	})
-
-	rounds.Wait()
-	var p99 [2]float64
-	for i := range times {
-		slices.Sort(times[i])
-		p99[i] = times[i][len(times[i])*99/100].Seconds() * 1000
-	}
-
-	b.ReportMetric(p99[0], "p99-ms")
-	b.ReportMetric(p99[1]/p99[0], "p99-during/between")
-}
-
-func kibibyteEvent(rnd *rand.Rand) (event []byte) {
-	for range 10 {
-		event = append(event, smallEvent(rnd)...)
-	}
-	return event
-}
-
-// BenchmarkTidyIdle reports what a round with nothing to do takes, and the server's memory, for stores of 1 and 10 GiB.
-func BenchmarkTidyIdle(b *testing.B) {
-	batches, payload := encodeEventBatches(100, 500, kibibyteEvent)
-	for _, size := range []int{1, 10} {
-		b.Run(fmt.Sprint(size, "GiB"), func(b *testing.B) {
-			g := startLoadedServer(b, batches, false, scaled(size*(1<<30/payload)))
-			g.restart(false)
-			b.ReportMetric(g.packAll().Seconds(), "s/packing")
-			b.ReportMetric(g.peakMemory(), "peak-MiB")
-			times := make([]time.Duration, 101)
-			for i := range times {
-				times[i] = g.timeTidyRound()
-			}
-			slices.Sort(times)
-			b.ReportMetric(float64(times[50].Microseconds()), "µs/idle-round")
-		})
-	}
-}
-
-// peakMemory returns the most MiB that the server has had in memory, mapped pages included.
-func (g *serverProcess) peakMemory() float64 {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", g.cmd.Process.Pid))
-	_, peak, _ := bytes.Cut(status, []byte("VmHWM:"))
-	var kibibytes float64
-	if _, err := fmt.Sscan(string(peak), &kibibytes); err != nil {
-		g.tb.Error(err)
-	}
-	return kibibytes / 1024
 }
