@@ -5,7 +5,7 @@ import unittest
 
 from test_calls import CHECKOUT
 
-from oncelog._claim_policy import ClaimPolicy
+from oncelog._worker.claim_policy import ClaimPolicy
 
 NOW = 100
 

@@ -11,9 +11,9 @@ import httpx
 import test_worker
 
 from oncelog import AsyncClient
-from oncelog._claim_policy import ClaimPolicy
 from oncelog._limits import Limits
-from oncelog._serial import Serial
+from oncelog._worker.claim_policy import ClaimPolicy
+from oncelog._worker.serial import Serial
 
 
 class Case(test_worker.Case):
@@ -184,7 +184,7 @@ class PromptTest(Case):
         begun, serial, log, run = set(), [], self.intercepted(note), Serial.run
         with (
             mock.patch.object(Serial, "run", lambda loop: serial.append(loop) or run(loop)),
-            mock.patch("oncelog._lease.MAX_PAGE_AGE", 50),
+            mock.patch("oncelog._worker.lease.MAX_PAGE_AGE", 50),
             ThreadPoolExecutor(1) as pool,
         ):
             self.addCleanup(self.stop.set)
@@ -307,7 +307,7 @@ class GatewayTest(Case):
             with (
                 self.subTest(options),
                 mock.patch.object(Limits, "is_gateway", True),
-                mock.patch("oncelog._claims.ClaimPolicy", wraps=ClaimPolicy) as policy,
+                mock.patch("oncelog._worker.claim.ClaimPolicy", wraps=ClaimPolicy) as policy,
             ):
                 self.log.work(topic, f"c{n}", lambda _: None, stop=self.stop, **options)
                 self.assertEqual(policy.call_args.kwargs["on_gateway"], is_slow)

@@ -10,7 +10,7 @@ from test_calls import Case
 
 class ConnectionsTest(Case):
     def test_trust_env_false_ignores_the_proxy_variables(self):
-        with mock.patch("oncelog._proxies.getproxies", return_value={}) as read_variables:
+        with mock.patch("oncelog._transport.proxies.getproxies", return_value={}) as read_variables:
             self.client(self.server.url, trust_env=False)
             read_variables.assert_not_called()
 

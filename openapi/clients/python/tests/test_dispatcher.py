@@ -4,11 +4,11 @@ import unittest
 from concurrent.futures import Future
 from unittest import mock
 
-from oncelog._claim_policy import ClaimPolicy
-from oncelog._concurrent import Dispatcher
-from oncelog._job import Options
-from oncelog._lease import Lease, Page
-from oncelog._share import Share
+from oncelog._worker.claim_policy import ClaimPolicy
+from oncelog._worker.job import Options
+from oncelog._worker.lease import Lease, Page
+from oncelog._worker.pool import Dispatcher
+from oncelog._worker.pool_partition import Share
 
 PARTITIONS, PLACES = 100, 10
 

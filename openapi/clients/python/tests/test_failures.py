@@ -13,11 +13,11 @@ from test_worker import Case
 
 from oncelog import AsyncClient, Client, Error
 from oncelog._blame import find_producer_error
-from oncelog._concurrent import Dispatcher
-from oncelog._job import Options
-from oncelog._lease import Lease, Page
-from oncelog._routes import Routes
-from oncelog._share import Share
+from oncelog._transport.working_routes import Routes
+from oncelog._worker.job import Options
+from oncelog._worker.lease import Lease, Page
+from oncelog._worker.pool import Dispatcher
+from oncelog._worker.pool_partition import Share
 
 KINDS = ("serial", "workers", "concurrent", "transform", "asyncio", "asyncio-concurrent", "asyncio-transform")
 

@@ -13,7 +13,7 @@ import httpx
 from test_calls import Case
 
 from oncelog import AsyncClient, Client, Error
-from oncelog._logs import await_reports
+from oncelog._runtime.logs import await_reports
 
 
 def transact(log: Client, topic: str, value: object) -> None:
@@ -30,7 +30,7 @@ class WarningsCase(Case):
     def setUp(self) -> None:
         super().setUp()
         await_reports(30)
-        patch = mock.patch("oncelog._logs.logger")
+        patch = mock.patch("oncelog._runtime.logs.logger")
         self.logger = patch.start()
         self.addCleanup(patch.stop)
 

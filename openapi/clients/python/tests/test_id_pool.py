@@ -19,7 +19,7 @@ import httpx
 from test_calls import Case
 
 from oncelog import Client, Error
-from oncelog._batches import NEEDS_NEW_ID
+from oncelog._producer.batches import NEEDS_NEW_ID
 from oncelog._record import partition_of
 
 BROKERS = os.environ.get("ONCELOG_TEST_KAFKA")
@@ -53,7 +53,7 @@ class IdPoolTest(Case):
         self.set_constant("_MAX_WAIT", 50)  # or calls would use keys on a busy machine
 
     def set_constant(self, name: str, value: float) -> None:
-        patch = mock.patch(f"oncelog._id_pool.{name}", value)
+        patch = mock.patch(f"oncelog._producer.id_pool.{name}", value)
         patch.start()
         self.addCleanup(patch.stop)
 
@@ -126,7 +126,7 @@ class IdPoolTest(Case):
     def test_new_id_after_the_last_epoch(self) -> None:
         topic, log = self.topic(), self.gateway()
 
-        with mock.patch("oncelog._id_pool._MAX_EPOCH", 2):
+        with mock.patch("oncelog._producer.id_pool._MAX_EPOCH", 2):
             offsets = [log.append(topic, "same").offset for _ in range(4)]
 
         self.assertEqual((offsets, self.sent("epoch")), ([0, 1, 2, 3], [0, 1, 2, 0]))
@@ -237,7 +237,7 @@ class IdPoolTest(Case):
             return send(request)
 
         topic, log = self.topic(partitions=4), self.gateway(hold_ids)
-        with mock.patch("oncelog._id_pool._MAX_WAIT", 0.05), ThreadPoolExecutor(4) as threads:
+        with mock.patch("oncelog._producer.id_pool._MAX_WAIT", 0.05), ThreadPoolExecutor(4) as threads:
             list(threads.map(lambda n: log.append(topic, "same", partition=n), range(4)))
         released.set()
         log.append(topic, "same")
@@ -282,7 +282,7 @@ class IdPoolTest(Case):
 
         topic, log = self.topic(), self.gateway(hold)
         queues = log._parts.writer._id_pool._queues
-        with ThreadPoolExecutor(12) as threads, mock.patch("oncelog._id_pool.time", wraps=time) as clock:
+        with ThreadPoolExecutor(12) as threads, mock.patch("oncelog._producer.id_pool.time", wraps=time) as clock:
             acks = threads.map(lambda _: log.append(topic, "same"), range(12))
             wait_until(lambda: len(self.appends) == 8 and [len(queue.waiting) for queue in queues.values()] == [4])
             clock.monotonic = lambda: time.monotonic() + 25  # half of the longest wait
@@ -326,7 +326,7 @@ class IdPoolTest(Case):
 
         topic, log = self.topic(), self.gateway(take_time, give_up_after=give_up_after)
         pool, start = log._parts.writer._id_pool, time.monotonic()
-        with mock.patch("oncelog._id_pool.time", monotonic=lambda: start + elapsed), ThreadPoolExecutor(6) as threads:
+        with mock.patch("oncelog._producer.id_pool.time", monotonic=lambda: start + elapsed), ThreadPoolExecutor(6) as threads:
             acks = threads.map(lambda _: log.append(topic, "same"), range(6))
             wait_until(lambda: self.appends and len(waiting()) == 5)
             wait_until(lambda: not faults and (pool._paused_until or not id_faults))

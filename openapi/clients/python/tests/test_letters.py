@@ -102,7 +102,7 @@ class WarningTest(Case):
         topic, seen = self.topic(scope.replace(",", "-"), values=[1]), []
         self.log.close_topic(topic)
         worker = self.client(self.server.url, token=self.server.tokens[scope])
-        with mock.patch("oncelog._letters.logger") as logger:
+        with mock.patch("oncelog._worker.dead_letters.logger") as logger:
             worker.work(topic, "c", lambda record: seen.append(record.value), dead_letter_topic=dead, stop=self.stop)
         return seen, [call.args[0] % call.args[1:] for call in logger.warning.call_args_list]
 

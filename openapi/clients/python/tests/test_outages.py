@@ -18,7 +18,7 @@ from test_calls import CHECKOUT, Case
 
 import oncelog
 from oncelog import Ack, AsyncClient, Client
-from oncelog._proxies import proxy_for
+from oncelog._transport.proxies import proxy_for
 
 
 class OutageTest(Case):

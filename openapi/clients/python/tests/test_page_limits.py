@@ -2,8 +2,8 @@
 
 import unittest
 
-from oncelog._lease import Lease, Page
-from oncelog._page_limits import PageLimits
+from oncelog._worker.lease import Lease, Page
+from oncelog._worker.page_limits import PageLimits
 
 
 class PageLimitsTest(unittest.TestCase):

@@ -17,7 +17,9 @@ from test_guarantees import WarningsCase
 from test_handlers import CONCURRENT, SERIAL, TRANSFORM, WORKERS
 from test_hosts import HEAD, Program
 
-from oncelog import Ack, AsyncClient, Client, Error, _logs, _threads, _transaction
+from oncelog import Ack, AsyncClient, Client, Error, _transaction
+from oncelog._runtime import logs as _logs
+from oncelog._runtime import threads as _threads
 
 
 class Case(WarningsCase, test_concurrency.Case):

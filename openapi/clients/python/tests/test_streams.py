@@ -35,7 +35,7 @@ class StreamTest(Case):
         log = self.client(self.server.url, event_hooks={"request": [hold]})
         topics = [f"chat.{self.name}{n}" for n in range(20)]
         answer.set(), log.send(topics[0], 0).result(), answer.clear()
-        with mock.patch("oncelog._producer._LOOKUP_WAIT", 600):
+        with mock.patch("oncelog._producer.producer._LOOKUP_WAIT", 600):
             sent = [log.send(topic, 0) for topic in topics[1:]]
         self.assertFalse(any(one.done() for one in sent))
         answer.set(), log.flush()

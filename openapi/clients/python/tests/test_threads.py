@@ -8,7 +8,7 @@ from contextvars import copy_context
 
 from test_calls import Case
 
-from oncelog._threads import settle
+from oncelog._runtime.threads import settle
 
 
 def start_with_context(call, outcome):

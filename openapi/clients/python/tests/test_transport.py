@@ -146,7 +146,7 @@ class ManyConnectionsTest(Case):
 
     def test_spare_connections_expire_and_close_ends_the_rest(self):
         *spare, _ = self.open_connections(self.log, 5)
-        with mock.patch("oncelog._connections.KEEPALIVE", 0):
+        with mock.patch("oncelog._transport.connections.KEEPALIVE", 0):
             [used] = self.open_connections(self.log, 1)
         self.assertEqual([one.fileno() for one in spare], [-1] * 4)
 

@@ -8,7 +8,7 @@ from unittest import mock
 
 from test_calls import CHECKOUT
 
-from oncelog._uplink import Uplink, Upload
+from oncelog._transport.uplink import Uplink, Upload
 
 
 class UplinkCasesTest(unittest.TestCase):
@@ -16,7 +16,7 @@ class UplinkCasesTest(unittest.TestCase):
         cases = json.loads((CHECKOUT / "producer/internal/uplink/testdata/cases.json").read_text())
         self.assertTrue(cases)
         for case in cases:
-            with self.subTest(case["name"]), mock.patch("oncelog._uplink.time") as clock:
+            with self.subTest(case["name"]), mock.patch("oncelog._transport.uplink.time") as clock:
                 self.run_steps(case["steps"], clock)
 
     def run_steps(self, steps: list[dict[str, Any]], clock: mock.Mock) -> None:

@@ -5,8 +5,8 @@ import unittest
 
 from test_calls import CHECKOUT
 
-from oncelog._ranges import parse_ranges, ranges_text
-from oncelog._window import Window
+from oncelog._worker.ranges import parse_ranges, ranges_text
+from oncelog._worker.window import Window
 
 CALLS = {
     "add": lambda window, step, offset: window.add(offset, step.get("key")),

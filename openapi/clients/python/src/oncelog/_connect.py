@@ -8,10 +8,10 @@ from typing import Any
 
 import httpx
 
-from ._connections import KEEPALIVE, Connections
-from ._logs import requesting
-from ._proxies import proxy_for
+from ._runtime.logs import requesting
 from ._tokens import TokenSource, unquote
+from ._transport.connections import KEEPALIVE, Connections
+from ._transport.proxies import proxy_for
 
 # Each reader that follows a topic keeps a connection waiting. With a limit, enough of them would hold up all writes.
 # httpcore counts busy connections against the limit on idle ones (encode/httpcore#1000), so with many readers it would

@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ._logs import deferring_reports
+from ._runtime.logs import deferring_reports
 from ._server import Error
 
 _T = TypeVar("_T")

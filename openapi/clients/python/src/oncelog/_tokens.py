@@ -10,9 +10,9 @@ from collections.abc import Callable
 from inspect import iscoroutine, iscoroutinefunction
 from pathlib import Path
 
-from ._logs import report
+from ._runtime.logs import report
 from ._server import Error, invalid
-from ._transport_errors import is_from_signal_handler
+from ._transport.errors import is_from_signal_handler
 
 Token = str | bytes | os.PathLike[str]
 TokenFunction = Callable[[], str | bytes | None]

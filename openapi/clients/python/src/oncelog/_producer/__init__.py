@@ -1,0 +1,1 @@
+"""The producer behind `send`, and the producer ids for `append`."""

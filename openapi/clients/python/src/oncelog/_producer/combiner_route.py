@@ -1,0 +1,86 @@
+"""Knows whether `POST /appends` can be used at the moment.
+
+A proxy may refuse the route although the server offers it. Its response does not prove that nothing was stored, so the
+batches could no longer be renumbered, as they must be after their topic was recreated. Records therefore take the route
+only after a probe, which is a request without any, has reached the server.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+
+from .._runtime.thread_vars import on_behalf_of_this_thread
+from .._runtime.threads import start_thread
+from .._server import Error, Server
+
+_MIN_PAUSE, _MAX_PAUSE = 1.0, 300.0  # seconds without combining after a failure
+_RECOVERY_TIME = 10.0  # seconds without a failure, after which a success resets the length of the pause
+# Seconds for which batches may be held back for the client's first acknowledgement, and for the response to a probe.
+_FIRST_ACK_WAIT = _PROBE_WAIT = 2.0
+
+
+class AppendsRoute:
+    """Shares the producer's lock, under which its methods must be called."""
+
+    def __init__(self, server: Server, lock: threading.RLock) -> None:
+        self._server, self._lock = server, lock
+        self._is_reachable = False  # the server has answered a probe, and every request since
+        self._probing_since: float | None = None
+        self._last_probe_failed = False
+        self._first_needed_at: float | None = None
+        self._paused_until = -math.inf
+        self._next_pause = _MIN_PAUSE
+
+    def is_ruled_out(self) -> bool:
+        return self._server.has_appends_route is False or time.monotonic() < self._paused_until
+
+    def is_being_discovered(self) -> bool:
+        """Tells whether the client's first acknowledgement, or the response to a probe, is expected at any moment."""
+        if self._probing_since is not None:
+            # Behind a proxy that never answers, each new probe would slow the client down again.
+            return not self._last_probe_failed and time.monotonic() < self._probing_since + _PROBE_WAIT
+        if self._is_reachable or self.is_ruled_out():
+            return False
+        return self._first_needed_at is None or time.monotonic() < self._first_needed_at + _FIRST_ACK_WAIT
+
+    def check_usable(self) -> bool:
+        """Tells whether batches may take the route now. If a probe is due, it starts one in the background."""
+        if self._first_needed_at is None:
+            self._first_needed_at = time.monotonic()
+        if not self._server.has_appends_route or self.is_ruled_out():
+            return False
+
+        needs_probe = not self._is_reachable and self._probing_since is None
+        if needs_probe and start_thread("oncelog-probe", on_behalf_of_this_thread(self._probe)):
+            self._probing_since = time.monotonic()
+        return self._is_reachable
+
+    def note_result(self, error: Error | None) -> None:
+        """Takes the result of a combined request."""
+        if error:
+            self._pause()
+            if error.code == "foreign-answer" or "status" not in error.problem:
+                self._is_reachable = False
+        elif time.monotonic() >= self._paused_until + _RECOVERY_TIME:
+            self._next_pause = _MIN_PAUSE
+
+    def _probe(self) -> None:
+        try:
+            self._server.attempt("POST", "/appends", "appends", json={"appends": []}, headers={"Prefer": "probe"})
+            is_reachable = True
+        except Exception as error:  # release 0.14 refuses the empty list
+            is_reachable = isinstance(error, Error) and error.code == "invalid-argument"
+
+        with self._lock:
+            self._probing_since, self._is_reachable = None, is_reachable
+            self._last_probe_failed = not is_reachable
+            if not is_reachable:
+                self._pause()
+
+    def _pause(self) -> None:
+        now = time.monotonic()
+        if now >= self._paused_until:  # requests that fail together count once
+            self._paused_until = now + self._next_pause
+            self._next_pause = min(2 * self._next_pause, _MAX_PAUSE)

@@ -1,0 +1,251 @@
+"""The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
+
+A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call borrows an id
+from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
+gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
+
+The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition.
+
+While calls wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key
+if its partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
+"""
+
+from __future__ import annotations
+
+import logging
+import math
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import Any
+
+from .._runtime.logs import deferring_reports, report
+from .._runtime.thread_vars import on_behalf_of_this_thread
+from .._runtime.threads import start_thread
+from .._server import Error, Server, Stopped
+from .batches import NEEDS_NEW_ID, RANDOM_ID, Identity
+
+_USUAL_SIZE = 8  # the pool grows beyond it only if calls would otherwise soon need keys
+_MAX_SIZE = 64
+_MAX_WAIT = 1.0  # seconds for which a call waits for an id while no append to its partition succeeds
+_MAX_WAIT_SHARE = 0.9  # the share of its time limit for which a call may wait; the rest is for its own requests
+_MAX_EPOCH = 32_766  # Kafka stores an epoch in 16 bits
+_PAUSE_AFTER_REFUSAL = 60.0  # seconds before the client asks for an id again, unless the server names a time
+_PAUSE_AFTER_FAILURE = 0.25  # the same after any other failure
+
+#: Gets an id for `send` with the given function, if `send` needs one. Returns whether it did.
+ReserveId = Callable[[Callable[[], Identity]], bool]
+
+
+@dataclass(eq=False)
+class _PooledId:
+    identity: Identity
+    next_epoch: int
+
+    def is_usable(self) -> bool:
+        return self.next_epoch <= _MAX_EPOCH and not self.identity.may_be_shared()
+
+
+@dataclass(eq=False)
+class _Call:
+    began: float
+    deadline: float
+    wakeup: threading.Condition  # not for `with`: Ctrl-C could leave it locked
+
+    def end_of_wait(self, last_success: float) -> float:
+        """Returns when the call will use a random key, unless another append to its partition succeeds first."""
+        latest_end = min(self.began + _MAX_WAIT_SHARE * (self.deadline - self.began), self.deadline - _MAX_WAIT)
+        return max(self.began + _MAX_WAIT, min(last_success + _MAX_WAIT, latest_end))
+
+
+@dataclass(eq=False)
+class _Queue:
+    """The calls that append to one partition."""
+
+    busy: dict[_Call, _PooledId] = field(default_factory=dict)  # the calls in flight, with the ids they have borrowed
+    waiting: deque[_Call] = field(default_factory=deque)  # the other calls, oldest first
+    last_success: float = -math.inf
+    last_failure: float = -math.inf  # when a call last gave up on an unavailable server
+
+
+def _is_refusal(error: Error) -> bool:
+    """Tells whether the server has refused the request, as opposed to being unreachable or unavailable."""
+    return error.code == "rate-limited" or ("status" in error.problem and not error.retryable)
+
+
+def _is_brief_throttling(error: Error) -> bool:
+    """Tells whether the server asks for a pause of only a second, as it does when the request quota is used up.
+
+    Calls then keep waiting for an id, because appends with random keys would count against the same quota.
+    """
+    return error.code == "rate-limited" and error.problem.get("retryAfter") == 1
+
+
+class IdPool:
+    """Belongs to one process. A forked process gets a new pool, or its records could pass for its parent's retries."""
+
+    def __init__(self, server: Server, reserve_id_for_send: ReserveId) -> None:
+        self._server, self._reserve_id_for_send = server, reserve_id_for_send
+        self._ids: list[_PooledId] = []
+        self._queues: dict[str, _Queue] = {}  # by the URL of the partition, only while it has calls
+        self._is_growing = False
+        self._paused_until = 0.0  # no id is requested before this time
+        self._last_request_failed = False
+        self._cannot_grow = False  # ids are refused for more than a moment, or the last two requests have failed
+        self._refusal: str | None = None  # why the server last refused an id
+        self._has_warned = False
+        self._lock = threading.RLock()
+
+    def append(self, url: str, record: bytes, deadline: float, stop: Stopped) -> Any:
+        """Appends an encoded record, and returns the server's response.
+
+        Returns None if no id is usable. The record is then not stored, and the caller must use an idempotency key.
+        """
+        call = _Call(time.monotonic(), deadline, threading.Condition(self._lock))
+        # A call that has an id must not wait for a log handler, because the handler may be waiting for that id.
+        with self._join(url, call) as queue, deferring_reports():
+            if pid_and_epoch := self._borrow(queue, call):
+                body = b'{"pid":%d,"epoch":%d,"baseSeq":0,"records":[%b]}' % (*pid_and_epoch, record)
+                return self._post(queue, url, body, deadline, stop)
+
+        self._warn_of_refusal()
+        return None
+
+    def _post(self, queue: _Queue, url: str, body: bytes, deadline: float, stop: Stopped) -> Any:
+        try:
+            answer = self._server.post(url, "baseOffset", body, deadline, stop=stop, fenced=True)
+        except Error as error:
+            if error.retryable:
+                queue.last_failure = time.monotonic()
+            if error.code not in NEEDS_NEW_ID:
+                raise
+
+            with self._lock:
+                self._ids.clear()  # the other ids come from the same server, or are shared with the same copy
+            if error.outcome != "not-applied":
+                raise
+            return None
+
+        queue.last_success = time.monotonic()
+        return answer
+
+    @contextmanager
+    def _join(self, url: str, call: _Call) -> Iterator[_Queue]:
+        """Adds a call to the queue of its partition. At the end of the block, it leaves and returns its id."""
+        try:
+            with self._lock:
+                queue = self._queues.setdefault(url, _Queue())
+                queue.waiting.append(call)
+            yield queue
+        finally:
+            self._leave(url, call)
+
+    def _leave(self, url: str, call: _Call) -> None:
+        with self._lock:
+            if not (queue := self._queues.get(url)):
+                return
+
+            queue.busy.pop(call, None)
+            if call in queue.waiting:
+                queue.waiting.remove(call)
+            if not queue.busy and not queue.waiting:
+                del self._queues[url]
+            self._wake_first_calls()
+
+    def _wake_first_calls(self) -> None:
+        """Wakes the calls that are next in line. Waking all would make the cost of a burst grow with its square."""
+        for queue in list(self._queues.values()):  # a signal handler may append meanwhile
+            if queue.waiting:
+                queue.waiting[0].wakeup.notify()
+
+    def _borrow(self, queue: _Queue, call: _Call) -> tuple[int, int] | None:
+        """Waits for an id that is free in the partition, and returns it with its next epoch, or else None."""
+        while True:
+            with self._lock:
+                now, is_first = time.monotonic(), queue.waiting[0] is call
+                # A pool that stays too small may never catch up, so each call would wait longer than the one before.
+                wait_until = call.began + _MAX_WAIT if self._cannot_grow else call.end_of_wait(queue.last_success)
+                if now > call.deadline and queue.last_failure > max(call.began, queue.last_success):
+                    detail = f"no answer from {self._server.http.base_url} to the requests before this one"
+                    raise Error("unreachable", detail, "not-applied", True)
+                if is_first and (pid_and_epoch := self._lend_to_first(queue)):
+                    return pid_and_epoch
+                if now >= wait_until or (not self._ids and self._paused_until >= wait_until):
+                    return None
+
+                if not is_first or not self._should_grow(queue, call, now):
+                    wake_at = self._paused_until if now < self._paused_until < wait_until else wait_until
+                    call.wakeup.wait(wake_at - now)
+                    continue
+
+                # The request gets its own thread, because it may take longer than this call may wait.
+                thread = start_thread("oncelog-ids", on_behalf_of_this_thread(self._grow))
+                self._is_growing = True
+            if not thread:
+                self._grow()
+
+    def _lend_to_first(self, queue: _Queue) -> tuple[int, int] | None:
+        self._ids = [pooled for pooled in self._ids if pooled.is_usable()]
+        borrowed = set(queue.busy.values())
+        free = next((pooled for pooled in self._ids if pooled not in borrowed), None)
+        if not free:
+            return None
+
+        epoch, free.next_epoch = free.next_epoch, free.next_epoch + 1
+        queue.busy[queue.waiting.popleft()] = free
+        self._wake_first_calls()
+        return free.identity.answer["pid"], epoch
+
+    def _should_grow(self, queue: _Queue, call: _Call, now: float) -> bool:
+        if self._is_growing or now < self._paused_until:
+            return False
+
+        # While the partition is unavailable, more ids would only use up the quota.
+        is_falling_behind = now - call.began >= _MAX_WAIT / 2 and queue.last_success > call.began
+        return len(self._ids) < (_MAX_SIZE if is_falling_behind else _USUAL_SIZE)
+
+    def _grow(self) -> None:
+        """Requests one id. `send` comes before the pool's second, because it cannot do without if a quota runs out."""
+        try:
+            if self._ids and self._reserve_id_for_send(self._request_id):
+                return
+
+            identity = self._request_id()
+            with self._lock:
+                self._ids.append(_PooledId(identity, identity.answer["epoch"]))
+        except Exception as error:  # if it affects appends too, the waiting calls get it from their own requests
+            self._pause_after(error)
+        finally:
+            with self._lock:
+                self._is_growing = False
+                self._wake_first_calls()
+
+    def _request_id(self) -> Identity:
+        identity = Identity(self._server.attempt("POST", "/producers", "pid", headers=RANDOM_ID))
+        self._last_request_failed = self._cannot_grow = False
+        return identity
+
+    def _pause_after(self, error: Exception) -> None:
+        if isinstance(error, Error) and _is_refusal(error):
+            self._refusal, default_pause = str(error), _PAUSE_AFTER_REFUSAL
+            is_lasting = not _is_brief_throttling(error)
+        else:
+            default_pause = _PAUSE_AFTER_FAILURE
+            is_lasting = self._last_request_failed  # a single failure must not give a whole burst random keys
+
+        retry_after = error.problem.get("retryAfter") if isinstance(error, Error) else None
+        self._cannot_grow = is_lasting
+        self._last_request_failed = True
+        self._paused_until = time.monotonic() + (retry_after or default_pause)
+
+    def _warn_of_refusal(self) -> None:
+        with self._lock:
+            if self._has_warned or not self._refusal:
+                return
+            self._has_warned = True
+
+        message = "append gets no producer id, so it uses random idempotency keys, which Kafka keeps in memory"
+        report(logging.WARNING, "%s: %s", message, self._refusal)

@@ -1,0 +1,121 @@
+"""Keeps a program from ending while records that it has sent are still on their way."""
+
+from __future__ import annotations
+
+import atexit
+import math
+import os
+import sys
+import threading
+import time
+from contextlib import suppress
+from typing import Protocol
+from weakref import WeakKeyDictionary
+
+from .abandoned import warn_of_abandoned_writes
+from .logs import await_reports
+from .process import process_id
+from .sigterm import GRACE, Handler
+
+_HURRY_TIME = 30.0  # seconds after which a program that has gone on after Ctrl-C is no longer in a hurry
+_HURRIED_WAIT = 1.0  # seconds for which a program in a hurry waits for its records
+_LOG_WAIT = 2.0  # seconds for which it waits for a log handler
+
+
+class Sender(Protocol):
+    def drain(self, deadline: float) -> bool:
+        """Waits until no record is on its way. Returns False if some still are at the deadline."""
+
+    def is_idle(self) -> bool:
+        """Tells whether no record is on its way."""
+
+    def report_unsettled(self) -> None:
+        """Logs how many records are still on their way."""
+
+
+_senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # with the id of their process
+_hurried_until = -math.inf
+_sigterm = Handler(lambda: drain(last=True, patience=GRACE))
+# An atexit function that imports this module is too late to register another.
+_too_late = threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
+
+
+def drain_at_exit(sender: Sender) -> None:
+    """Call it at the first record. Before that, a child process may not know yet that it is one."""
+    _senders[sender] = process_id()
+    if signals := sys.modules.get("celery.signals"):  # Celery ends its children with os._exit
+        signals.worker_process_shutdown.connect(_before_os_exit, weak=False)
+
+
+def guard() -> bool:
+    """Call it when a record is queued. If it returns False, the record is safe only once it is stored.
+
+    The end of `with multiprocessing.Pool()` terminates the children, and SIGTERM runs no function at their exit.
+    """
+    return not _is_child() or _sigterm.install()
+
+
+def relax() -> None:
+    """Call it when the program has waited for a record. If no other is on its way, SIGTERM acts as usual again."""
+    if _sigterm.installed:
+        _sigterm.remove_if(lambda: all(sender.is_idle() for sender in _own_senders()))
+
+
+def is_too_late() -> bool:
+    """Tells whether the last drain has begun. From then on, whoever sends a record has to wait for it."""
+    return _too_late
+
+
+def hurry() -> None:
+    """Notes that the user has interrupted a wait for the last records, and should not have to do so again."""
+    global _hurried_until
+    _hurried_until = time.monotonic() + _HURRY_TIME
+
+
+def drain(last: bool, patience: float = math.inf) -> None:
+    """Waits for the records of this process. If it cannot wait for all, it logs how many are left."""
+    global _too_late
+    _too_late = _too_late or last
+    deadline = time.monotonic() + (_HURRIED_WAIT if time.monotonic() < _hurried_until else patience)
+    try:
+        _drain_each(deadline)
+        await_reports(_LOG_WAIT)
+        _drain_each(deadline)  # a log handler may have sent those reports
+    except KeyboardInterrupt:
+        hurry()
+        _drain_each(0)
+        raise
+
+
+def _drain_each(deadline: float) -> None:
+    for sender in _own_senders():
+        if not sender.drain(deadline):
+            sender.report_unsettled()
+
+
+def _own_senders() -> list[Sender]:
+    """Leaves out those that a fork has copied from the parent."""
+    senders = (reference() for reference in _senders.keyrefs())
+    return [sender for sender in senders if sender and _senders[sender] == process_id()]
+
+
+def _is_child() -> bool:
+    multiprocessing = sys.modules.get("multiprocessing")
+    return bool(multiprocessing and multiprocessing.parent_process())
+
+
+def _before_os_exit(**_: object) -> None:
+    drain(last=True)
+
+
+def _after_main_thread() -> None:
+    """Drains before any atexit function runs. In a child of multiprocessing, none may run at all."""
+    drain(last=_is_child())
+
+
+atexit.register(warn_of_abandoned_writes)  # runs after the drain, which may still finish some of those writes
+atexit.register(drain, last=True)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_sigterm.reset_after_fork)
+with suppress(AttributeError, RuntimeError):  # it is private, and refuses once the main thread has ended
+    threading._register_atexit(_after_main_thread)  # type: ignore[attr-defined]

@@ -1,0 +1,130 @@
+"""Threads that are there for as long as the program runs.
+
+A ThreadPoolExecutor refuses work once the main thread has ended, and has no threads after a fork.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections import deque
+from collections.abc import Callable
+from concurrent.futures import Future, wait
+from functools import partial
+from typing import Any, TypeVar
+
+from .process import Forked, may_fork_unnoticed, run_in_this_process, runtime_id
+from .thread_vars import on_behalf_of_this_thread
+
+_T = TypeVar("_T")
+
+_IDLE_TIME = 1.0  # seconds after which a thread without work ends
+
+
+def start_thread(name: str, run: Callable[[], object]) -> threading.Thread | None:
+    """Starts a daemon thread. Returns None if Python refuses, as 3.12 does while the program ends."""
+    thread = threading.Thread(target=run_in_this_process, args=(run,), name=name, daemon=True)
+    try:
+        thread.start()
+    except RuntimeError:
+        return None
+    return thread
+
+
+def settle(outcome: Future[_T], call: Callable[[], _T]) -> None:
+    """Makes a call, unless its future is cancelled, and gives the future its result or its exception."""
+    if not outcome.set_running_or_notify_cancel():
+        return
+    try:
+        outcome.set_result(call())
+    except Forked:
+        raise
+    except BaseException as error:
+        outcome.set_exception(error)
+
+
+def _idle_time() -> float:
+    """Returns how long a thread waits for more work.
+
+    From 3.13 on, Python keeps a list of the threads that wait for a lock, and clears it only after a fork that it is
+    told of. After any other fork, the child would crash or hang on the entry of a thread that it does not have.
+    """
+    return 0 if may_fork_unnoticed() else _IDLE_TIME
+
+
+class Pool:
+    """Runs calls in up to `limit` daemon threads, and begins them in order."""
+
+    def __init__(self, name: str, limit: int) -> None:
+        self._name, self._limit = name, limit
+        self._reset()
+
+    def _reset(self) -> None:
+        self._lock = threading.RLock()  # a signal handler may submit while its thread holds the lock
+        self._queue: deque[tuple[Future[Any], Callable[[], Any]]] = deque()
+        self._queued = threading.Condition(self._lock)
+        self._unfinished: set[Future[Any]] = set()
+        self._threads: set[threading.Thread] = set()
+        self._runtime = runtime_id()
+
+    def run(self, call: Callable[[], _T]) -> Future[_T]:
+        """Runs a call in the background, or in this thread if there can be no other."""
+        outcome = self.submit(call)
+        self.stand_in()
+        return outcome
+
+    def submit(self, call: Callable[[], _T]) -> Future[_T]:
+        """Like `run`, but never makes the call in this thread. `stand_in` must follow."""
+        if self._runtime != runtime_id():
+            self._reset()
+        outcome: Future[_T] = Future()
+        with self._lock:
+            self._queue.append((outcome, call))
+            self._unfinished.add(outcome)
+            self._queued.notify()
+            if len(self._threads) < min(len(self._unfinished), self._limit):
+                if thread := start_thread(self._name, lambda: self._serve(_idle_time())):
+                    self._threads.add(thread)
+        return outcome
+
+    def share(self, calls: deque[Callable[[], object]]) -> None:
+        """Makes calls in this thread, with another in reserve, so that one that blocks does not hold up the rest.
+
+        The thread in reserve does the same with the calls that it finds left. Quick calls thus need only a few threads.
+        """
+        has_reserve = False
+        while True:
+            with self._lock:
+                if not calls:
+                    return
+                call = calls.popleft()
+                if calls and not has_reserve:
+                    self.submit(on_behalf_of_this_thread(partial(self.share, calls)))
+                    has_reserve = True
+            call()
+
+    def stand_in(self) -> None:
+        """Makes the waiting calls in this thread, if no other could be started for them."""
+        if not self._threads and self._unfinished:
+            self._serve(0)
+
+    def is_idle(self) -> bool:
+        return not self._unfinished or self._runtime != runtime_id()
+
+    def unfinished(self) -> list[Future[Any]]:
+        return list(self._unfinished)
+
+    def wait(self, timeout: float | None = None) -> None:
+        """Waits for the calls that were submitted so far."""
+        if not self.is_idle():
+            wait(self.unfinished(), timeout)
+
+    def _serve(self, idle_time: float) -> None:
+        while True:
+            with self._lock:
+                if not self._queued.wait_for(lambda: self._queue, idle_time):
+                    self._threads.discard(threading.current_thread())
+                    return
+                outcome, call = self._queue.popleft()
+            settle(outcome, call)
+            with self._lock:
+                self._unfinished.discard(outcome)

@@ -1,0 +1,1 @@
+"""HTTP connections, proxies, and the limit on uploads."""

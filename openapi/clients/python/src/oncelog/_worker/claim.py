@@ -1,0 +1,276 @@
+"""How a worker gets partitions, reads them and gives them back, and the thread that renews its leases."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import suppress
+from datetime import datetime, timezone
+from functools import partial
+from typing import Any
+
+from .._reader import records_path
+from .._runtime.logs import logger
+from .._runtime.threads import settle, start_thread
+from .._server import Error, pause
+from .claim_policy import ClaimPolicy
+from .commit import Commits
+from .job import Job
+from .lease import REPLACED, Lease, Page
+from .members import Members
+
+WAIT_MS = 5_000  # of a claim or a read; closing a topic wakes no claim, so this is how late a worker may learn of it
+
+_TICK = 0.1  # seconds
+
+
+class Claims:
+    """The partitions of one worker. Any thread may call it, but only one claim may be under way."""
+
+    def __init__(self, job: Job, name: str, common: dict[str, Any]) -> None:
+        self.held: list[Lease] = []
+        self.finished = False  # the topic is closed, and the consumer has committed all of it
+        self.on_tick: Callable[[], None] = lambda: None  #: is called in another thread, ten times a second
+        # A round commits all its pages at once. If a restarted worker began with wide claims, a record that crashes
+        # it would make it repeat the calls of many other partitions each time.
+        self.policy = ClaimPolicy(job.takes_release, starts_idle=True, on_gateway=job.is_serial_on_gateway)
+        self._job, self._server, self._common = job, job.server, common
+        self._lock = threading.RLock()  # of `held` and the leases' cursors
+        self._members = Members(name, self.policy, self._send_release)
+        self._may_have_strays = bool(job.options.member)
+        self._claiming, self._closed = threading.Event(), threading.Event()
+        self._keeper: Future[None] | None = None
+        self.commits = Commits(job, self.held, self.policy)
+
+    def __enter__(self) -> Claims:
+        keeping: Future[None] = Future()
+        if start_thread("oncelog-leases", partial(settle, keeping, self._keep)):
+            self._keeper = keeping
+        else:
+            logger.warning("%s: no thread can be started, so only commits renew the leases", self._job.topic)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._closed.set()
+        for lease in list(self.held):
+            self.give_back(lease)
+        if not self._job.wait(self._keeper, *self._members.release_all()):
+            message = "%s: the worker has stopped without an answer from the server, so records may come again"
+            logger.warning(message, self._job.topic)
+
+    def is_over(self) -> bool:
+        return self.finished or self._job.stopped()
+
+    def may_keep(self, lease: Lease) -> bool:
+        """Tells whether the worker may wait for the next records of an idle partition, instead of releasing it."""
+        if lease.lost or self.is_over() or self.blocks_releases(lease) or self._members.is_fenced(lease.member):
+            return False
+
+        # Without the claim's cursor, a waiting read could not tell that its topic has been created anew.
+        return bool(lease.cursor and self._keeper) and self.policy.keeps_idle_partitions(time.monotonic())
+
+    def blocks_releases(self, lease: Lease) -> bool:
+        """Tells whether other partitions can only be released together with this one, as after a downgrade."""
+        return lease.is_shared and not self.policy.releases_by_generation
+
+    def claim(self, limit: int, wait_ms: int, free_places: int = 1) -> list[Page]:
+        """Waits for partitions with records. Returns nothing if there is none in time, or the worker has stopped."""
+        member, began = self._members.claimant(), time.monotonic()
+        # If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
+        # moved, so only the first claim may count from there.
+        start = self._common["from"]
+        if start == "latest" or start.startswith("-"):
+            start, wait_ms = datetime.now(timezone.utc).isoformat(), 0
+        body = {**self._common, "member": member, "limit": limit, "waitMs": wait_ms}
+        try:
+            answer, sent_limit = self._server.retry(partial(self._try_claim, body, free_places), math.inf, self.is_over)
+            self._common = {**self._common, "from": start}
+            self.finished = self.finished or answer.get("finished", False)
+        except Error as error:
+            if error.retryable and self.is_over():
+                return []
+            raise
+        finally:
+            self._claiming.clear()
+
+        pages, now = self._take_all(member, answer, sent_limit), time.monotonic()
+        was_prompt = now - began < min(1, self._job.options.lease / 4)
+        self.policy.note_response(answer["responseBytes"], was_prompt)
+        self.policy.note_contents(len(pages), sum(len(page.records) for page in pages), answer["responseBytes"])
+        if not self.is_over():
+            return pages
+        for page in pages:
+            self.give_back(page.lease)
+        self.release_now()
+        return []
+
+    def _try_claim(self, body: dict[str, Any], free_places: int) -> tuple[Any, int]:
+        self._claiming.clear()
+        self.commits.renew_overdue()  # on a server without `keep`, the claim would take over expired leases
+        try:
+            if self._may_have_strays:
+                self._may_have_strays = False
+                self._release_strays()
+            self._claiming.set()
+            return self._send_claim(body, free_places)
+        except Error:
+            self._may_have_strays = True
+            self.policy.note_response(0, was_prompt=False)
+            raise
+
+    def _send_claim(self, body: dict[str, Any], free_places: int) -> tuple[Any, int]:
+        """Sends a claim with the queued releases. If it fails, they are sent again alone.
+
+        Returns the response, and how many records the claim has asked for.
+        """
+        partitions, limit = self.policy.plan_claim(time.monotonic(), free_places, body["limit"])
+        request, timeout = {**body, "limit": limit}, self._server.timeout(body["waitMs"] / 1000)
+        if partitions > 1:
+            request["maxPartitions"] = partitions
+        if not self.policy.keeps_idle_partitions(time.monotonic()):
+            request["maxBytes"] = self.policy.max_bytes(time.monotonic())
+        if ended := self._members.take_ended():
+            request["release"] = ended
+        if self._job.takes_positions:
+            # A lease can expire while the claim is in flight. Claiming it again would repeat its uncommitted calls.
+            request["keep"] = [lease.generation for lease in list(self.held) if not lease.lost]
+
+        self._members.note_claim_sent()
+        try:
+            answer = self._server.attempt("POST", f"{self._job.url}/claim", "claims", json=request, timeout=timeout)
+        except Error as error:
+            if ended and self._members.fall_back_if_refused(error):
+                return self._send_claim(body, free_places)
+            self._members.release_ended(ended)
+            raise
+        return answer, limit
+
+    def _release_strays(self) -> None:
+        """Gives back the partitions that this worker's names hold without its knowledge, or it would wait for them.
+
+        They are left by an earlier run, a late copy of a claim, or a server that has come back with an older disk.
+        """
+        try:
+            consumer = self._server.attempt("GET", self._job.url, "partitions")
+        except Error as error:
+            if error.retryable:
+                raise
+            return  # the claim creates the consumer, or reports what is wrong
+
+        known = {lease.generation for lease in list(self.held)}
+        self._job.wait(*self._members.release_strays(consumer["partitions"], known))
+
+    def _take_all(self, member: str, answer: dict[str, Any], limit: int) -> list[Page]:
+        """Starts the leases of a claim. Earlier leases of those partitions end, because a seek may have moved them."""
+        if not (granted := answer["claims"]):
+            return []
+
+        is_full = self._is_full(granted, limit, answer["responseBytes"])
+        pages = {got["partition"]: self._first_page(member, got, len(granted) > 1, is_full) for got in granted}
+
+        with self._lock:
+            for earlier in self.held:
+                if earlier.partition in pages:
+                    earlier.lost = earlier.lost or Error("consumer-fenced", "its lease has ended", "not-applied")
+            self.held += [page.lease for page in pages.values()]
+            self._members.note_granted(member, len(pages))
+            self.policy.note_claim(time.monotonic(), list(pages), held=sum(not lease.lost for lease in self.held))
+        return list(pages.values())
+
+    def _is_full(self, granted: list[dict[str, Any]], limit: int, response_bytes: int) -> bool:
+        """Tells whether a claim's response may have left out records. It does not say in which partitions."""
+        if sum(len(got["records"]) for got in granted) >= limit:
+            return True
+
+        # A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
+        is_read_next = len(granted) == 1 and self.policy.keeps_idle_partitions(time.monotonic())
+        return self.policy.is_nearly_full(time.monotonic(), response_bytes) and not is_read_next
+
+    def _first_page(self, member: str, got: dict[str, Any], is_shared: bool, may_be_cut: bool) -> Page:
+        partition, generation, records, end = got["partition"], got["generation"], got["records"], got["nextOffset"]
+        first = records[0]["offset"] if records else end
+        self.report_trimmed(partition, got["trimmed"])
+
+        ttl, done = self._job.options.lease, got.get("done", "")
+        lease = Lease(member, partition, generation, ttl, got.get("cursor"), end, done, first, is_shared)
+        return Page(lease, records, end, is_last=not may_be_cut and not done)
+
+    def report_trimmed(self, partition: int, records: int) -> None:
+        if records:
+            message = "%s, partition %d: retention has deleted %d records before %s got them"
+            logger.warning(message, self._job.topic, partition, records, self._job.consumer)
+
+    def read(self, lease: Lease, offset: int, limit: int, wait_ms: int) -> Page | None:
+        """Reads a held partition. Returns None if the lease is lost or the worker has stopped."""
+
+        def unwanted() -> bool:
+            return bool(lease.lost) or self._job.stopped()
+
+        def attempt() -> Any:
+            within = {"within": lease.cursor} if lease.cursor else {}
+            return self._server.attempt("GET", url, "records", params=query | within, timeout=timeout)
+
+        query: dict[str, Any] = {"offset": offset, "limit": limit, "waitMs": wait_ms}
+        if "values" in self._common:
+            query["values"] = self._common["values"]
+        if "untilClosed" in self._common:
+            query["untilClosed"] = "true"
+        url, timeout = records_path(self._job.topic, lease.partition), self._server.timeout(wait_ms / 1000)
+        try:
+            answer = self._server.retry(attempt, math.inf, unwanted)
+        except Error as error:
+            if error.code == "records-trimmed":
+                return Page(lease, [], offset, earliest=error.problem["earliestOffset"])
+            if error.code in REPLACED:
+                lease.lost = lease.lost or error
+            elif not unwanted():
+                raise
+            return None
+        end, closed = answer["nextOffset"], answer.get("closed", False)
+        with self._lock:
+            if lease.cursor and end > lease.read_to:
+                lease.cursor, lease.read_to = answer.get("cursor", lease.cursor), end
+        if wait_ms and end == offset and not closed:
+            pause(0.1, unwanted)  # a server that is shutting down answers at once
+        return Page(lease, answer["records"], end, is_last=end >= answer["highWatermark"], closed=closed)
+
+    def give_back(self, lease: Lease, uncommitted: bool = False) -> None:
+        """Ends the work on a partition. The next claim releases it; if none follows at once, call `release_now`.
+
+        If the lease was lost before all was committed, it says so: that may happen again and again.
+        """
+        with self._lock:
+            if lease not in self.held:
+                return
+            self.held.remove(lease)
+            why, lease.lost = lease.lost, Error("consumer-fenced", "the partition has been given back", "not-applied")
+            self._members.note_ended(lease, was_fenced=bool(why))
+        if why:
+            self._may_have_strays = True
+        if why and uncommitted:
+            message = "%s, partition %d: a commit was not confirmed, so records may come again: %s"
+            logger.warning(message, self._job.topic, lease.partition, why)
+
+    def release_now(self) -> None:
+        """Releases all partitions that have been given back, in the background."""
+        self._members.release_ended()
+
+    def _send_release(self, fields: dict[str, Any]) -> None:
+        """Sends a claim for no partitions. It is retried for as long as the worker runs."""
+        common = {name: value for name, value in self._common.items() if name in ("from", "untilClosed")}
+        body = {**common, **fields, "maxPartitions": 0}
+        answer = self._server.call("POST", f"{self._job.url}/claim", "claims", math.inf, self.is_over, json=body)
+        if answer.get("finished"):
+            self.finished = True
+
+    def _keep(self) -> None:
+        """Renews the leases, and wakes a claim that still waits when the work is over."""
+        while not self._closed.wait(_TICK):
+            self.on_tick()
+            if self.is_over() and self._claiming.is_set():
+                self._members.end_waiting_claim()
+            with suppress(Error):  # it is tried again in a moment
+                self.commits.renew()

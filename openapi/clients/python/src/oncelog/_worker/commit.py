@@ -1,0 +1,275 @@
+"""A worker's commits and renewals.
+
+A write takes as long for many partitions as for one, so they share a request. If the server refuses it because of one
+partition, the others are sent again without that one. A worker has one commit under way at a time.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import threading
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from concurrent.futures import wait
+from functools import partial
+from typing import Any
+
+from .._record import Outgoing
+from .._runtime.threads import Pool
+from .._server import Error
+from .claim_policy import ClaimPolicy
+from .dead_letters import Letter, store_first_fit
+from .job import Job
+from .lease import REPLACED, Lease
+from .ranges import parse_ranges, ranges_text
+from .window import Progress
+
+MAX_COMMITS = 1_000  # in one transaction
+
+_RENEW_AT, _RIDE_ALONG_AT = 1 / 3, 1 / 6  # parts of a lease
+_MAX_LETTERS, _MAX_LETTER_BYTES = 100, 256 << 10  # in one transaction
+_MAX_LETTER_REQUESTS = 16
+_FENCED = ("consumer-fenced", "unknown-consumer", "offset-behind")
+
+
+class Commits:
+    def __init__(self, job: Job, held: list[Lease], policy: ClaimPolicy) -> None:
+        self._job, self._server, self._held, self._policy = job, job.server, held, policy
+        self._lock = threading.RLock()
+        self._requests = Pool("oncelog-worker", _MAX_LETTER_REQUESTS)
+        self._last_took = 0.0  # seconds; the last attempt at a commit or a renewal
+
+    def commit(self, progress: Mapping[Lease, Progress]) -> None:
+        """Commits the progress of leases. If one is fenced, it sets that lease's `lost`."""
+        if not progress:
+            return
+        with self._lock:
+            try:
+                self._server.retry(lambda: self._try({**self._renewals(), **progress}), math.inf, self._job.is_late)
+            except Error as error:
+                for lease in progress:
+                    _lose_or_raise(lease, error)
+
+    def renew(self) -> None:
+        """Tries once to renew the leases, if one of them needs it and no commit is under way."""
+        if self._renewals(_RENEW_AT) and self._lock.acquire(blocking=False):
+            try:
+                self._try(self._renewals())
+            finally:
+                self._lock.release()
+
+    def renew_overdue(self) -> None:
+        """Tries once to renew the leases, if one of them may have run out."""
+        if any(lease.is_overdue() for lease in list(self._held)):
+            with self._lock:
+                self._try(self._renewals())
+
+    def _renewals(self, age: float = _RIDE_ALONG_AT) -> dict[Lease, Progress]:
+        return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
+
+    def _try(self, progress: Mapping[Lease, Progress]) -> None:
+        """Makes one attempt at a commit, and deals with a refusal. Raises if the server does not answer."""
+        waiting = list(progress)
+        while waiting := [lease for lease in waiting if not lease.lost]:
+            leases = waiting[:MAX_COMMITS]
+            try:
+                self._send({lease: progress[lease] for lease in leases})
+            except Error as error:
+                if error.retryable:
+                    raise
+                if len(leases) == 1:
+                    self._handle_refusal(leases[0], progress[leases[0]], error)
+                elif (blamed := blamed_commit(error)) is None:
+                    for lease in leases:
+                        self._try({lease: progress[lease]})
+                else:
+                    self._handle_refusal(leases[blamed], progress[leases[blamed]], error)
+                    del waiting[blamed]
+                    continue
+            del waiting[:MAX_COMMITS]
+
+    def _handle_refusal(self, lease: Lease, reached: Progress, error: Error) -> None:
+        if reached.done and error.code == "invalid-argument":  # the server has no room for the ranges
+            self._try({lease: Progress(reached.position)})
+        elif reached == Progress(lease.position) or error.code in REPLACED:
+            lease.lost = lease.lost or error  # the next claim reports what is wrong
+        else:
+            _lose_or_raise(lease, error)
+
+    def _send(self, progress: Mapping[Lease, Progress]) -> None:
+        # A request that is lost must not use up the lease, but a server that is always slow must get its time.
+        usual = self._server.http.timeout.read or math.inf
+        timeout = min(self._job.options.lease * _RENEW_AT + 2 * self._last_took, usual)
+        began = time.monotonic()
+        try:
+            if len(progress) > 1:
+                commits = [self._in_transaction(*part) for part in progress.items()]
+                self._server.attempt("POST", "/transactions", "appends", json={"commits": commits}, timeout=timeout)
+            else:
+                [(lease, reached)] = progress.items()
+                url = f"{self._job.url}/partitions/{lease.partition}"
+                self._server.attempt("PUT", url, "nextOffset", json=self._body(lease, reached), timeout=timeout)
+        finally:
+            self._last_took = time.monotonic() - began
+
+        is_renewal = all(reached == Progress(lease.position) for lease, reached in progress.items())
+        if not is_renewal:
+            self._policy.note_write(began + self._last_took, self._last_took)
+        for lease, reached in progress.items():
+            _confirm(lease, reached, began)
+
+    def commit_results(self, results: Mapping[Lease, tuple[int, Sequence[Outgoing]]]) -> None:
+        """Stores the results of leases, and commits their positions, in one transaction.
+
+        A lease that is fenced is left out, and its `lost` is set. Any other refusal is raised, and nothing is stored.
+        """
+        with self._lock:
+            while leases := [lease for lease in results if not lease.lost]:
+                try:
+                    return self._send_results({lease: results[lease] for lease in leases})
+                except Error as error:
+                    if len(leases) > 1 and _is_refusal(error):
+                        if (blamed := blamed_commit(error)) is None:
+                            raise
+                        leases = [leases[blamed]]
+                    for lease in leases:
+                        _lose_or_raise(lease, error)
+
+    def _send_results(self, results: Mapping[Lease, tuple[int, Sequence[Outgoing]]]) -> None:
+        began = time.monotonic()
+        parts = [(self._in_transaction(lease, Progress(at)), records) for lease, (at, records) in results.items()]
+        self._job.writer.commit(parts, self._job.is_late)
+
+        now = time.monotonic()
+        self._policy.note_write(now, now - began)
+        for lease, (position, records) in results.items():
+            _confirm(lease, Progress(position), began)
+            if records:
+                lease.after = position - 1
+
+    def commit_letters(self, progress: Mapping[Lease, Progress], due: Mapping[Lease, list[Letter]]) -> set[Letter]:
+        """Commits the progress, and then each partition's letters with their offsets as done. Returns those stored.
+
+        The server refuses such a transaction if an offset is done already, so no record gets two letters.
+        """
+        with self._lock:
+            self.commit(progress)
+            stores = [self._requests.run(partial(self._store_letters, *of_lease)) for of_lease in due.items()]
+            wait(stores)
+            return {letter for store in stores for letter in store.result()}
+
+    def _store_letters(self, lease: Lease, letters: list[Letter]) -> list[Letter]:
+        stored = []
+        for group in _groups(letters, _MAX_LETTERS if self._job.takes_several_letters else 1):
+            are_all_stored = len(group) > 1 and not lease.lost and self._store_together(lease, group)
+            for letter in group:
+                if are_all_stored or (not lease.lost and self._store_letter(lease, letter)):
+                    letter.log_stored()
+                    stored.append(letter)
+        return stored
+
+    def _store_together(self, lease: Lease, letters: list[Letter]) -> bool:
+        try:
+            self._send_letters(lease, {letter.offset: letter.forms[0] for letter in letters})
+        except Error:
+            return False
+        return True
+
+    def _store_letter(self, lease: Lease, letter: Letter) -> bool:
+        try:
+            store_first_fit(letter.forms, lambda form: self._send_letters(lease, {letter.offset: form}))
+        except Error as error:
+            if error.code != "invalid-argument" and not _may_be_fenced(error):
+                raise
+            return self._is_done(lease, letter.offset, error)
+        return True
+
+    def _send_letters(self, lease: Lease, letters: Mapping[int, Outgoing]) -> None:
+        reached = Progress(lease.position, tuple((offset, offset) for offset in sorted(letters)))
+        self._job.writer.commit([(self._in_transaction(lease, reached), list(letters.values()))], self._job.is_late)
+        lease.after = max(letters)
+
+    def _is_done(self, lease: Lease, offset: int, refusal: Error) -> bool:
+        """Finds out what has become of a letter. "Fenced" is also the answer if its record has been erased."""
+        try:
+            consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._job.is_late)
+        except Error as error:
+            _lose_or_raise(lease, error)
+            return False
+        for now in consumer["partitions"]:
+            if _continues(now, lease):
+                if is_done := _has_finished(now, offset):
+                    lease.after = offset
+                return is_done
+        lease.lost = lease.lost or refusal
+        return False
+
+    def _in_transaction(self, lease: Lease, reached: Progress) -> dict[str, Any]:
+        whose = {"topic": self._job.topic, "consumer": self._job.consumer, "partition": lease.partition}
+        return {**whose, **self._body(lease, reached)}
+
+    def _body(self, lease: Lease, reached: Progress) -> dict[str, Any]:
+        """The server adds a commit's ranges to those that it has, so only the new ones are sent."""
+        body: dict[str, Any] = {"nextOffset": reached.position, "generation": lease.generation}
+        if done := ranges_text(one for one in reached.done if one not in lease.confirmed):
+            body["done"] = done
+        if self._job.takes_within and lease.cursor:
+            body["within"] = lease.cursor
+        if self._job.takes_positions and lease.after is not None:
+            body["after"] = lease.after
+        return body
+
+
+def blamed_commit(error: Error) -> int | None:
+    """Returns the index of the commit that a refused transaction names as the cause."""
+    for field in error.problem.get("errors", ()):
+        if found := re.match(r"/commits/([0-9]+)", field["pointer"]):
+            return int(found[1])
+    return None
+
+
+def _confirm(lease: Lease, reached: Progress, began: float) -> None:
+    lease.position, lease.renewed = reached.position, began
+    if reached.done:
+        lease.confirmed = frozenset(reached.done)
+
+
+def _continues(position: Mapping[str, Any], lease: Lease) -> bool:
+    """Tells whether a position on the server still belongs to the lease, and includes its last transaction."""
+    is_same_lease = (position["partition"], position["generation"]) == (lease.partition, lease.generation)
+    return is_same_lease and (lease.after is None or _has_finished(position, lease.after))
+
+
+def _has_finished(position: Mapping[str, Any], offset: int) -> bool:
+    ranges = parse_ranges(position.get("done", ""))
+    return offset < position["nextOffset"] or any(first <= offset <= last for first, last in ranges)
+
+
+def _groups(letters: list[Letter], most: int) -> Iterator[list[Letter]]:
+    group, size = list[Letter](), 0
+    for letter in letters:
+        length = len(letter.forms[0].json)
+        if group and (len(group) == most or size + length > _MAX_LETTER_BYTES):
+            yield group
+            group, size = [], 0
+        group.append(letter)
+        size += length
+    yield group
+
+
+def _is_refusal(error: Error) -> bool:
+    """A 413 after a lost request does not count. That request may still land, and repeat the results of a part."""
+    is_blocked = error.code == "foreign-answer" and error.problem["status"] != 413
+    return not error.retryable and (error.outcome == "not-applied" or is_blocked)
+
+
+def _may_be_fenced(error: Error) -> bool:
+    """Is False for a commit that the server will never take."""
+    return not _is_refusal(error) or error.code in _FENCED
+
+
+def _lose_or_raise(lease: Lease, error: Error) -> None:
+    if not _may_be_fenced(error):
+        raise error
+    lease.lost = lease.lost or error  # the next claim shows what is committed, and fences attempts still under way

@@ -1,0 +1,75 @@
+"""Dead letters: what a worker stores in place of a record that it gives up."""
+
+from __future__ import annotations
+
+import math
+from base64 import b64decode
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from .._record import JSON, Outgoing, encode, key_of
+from .._runtime.logs import logger
+from .._server import Error, Server, Stopped, blames_content, path
+
+
+@dataclass(eq=False)
+class Letter:
+    offset: int  # of its record
+    forms: list[Outgoing]  # see `dead_letters`
+    origin: str  # the topic, partition and offset of its record
+    attempts: int
+    reason: str
+
+    def log_stored(self) -> None:
+        message = "%s: the record has become a dead letter in the topic %s after attempt %d: %s"
+        logger.warning(message, self.origin, self.forms[0].topic, self.attempts, self.reason)
+
+
+def reason_of(failure: BaseException) -> str:
+    return f"{type(failure).__name__}: {failure}"[:1000].encode(errors="replace").decode()
+
+
+def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
+    """Raises if the topic is missing, and warns if the worker could not write to it.
+
+    The first dead letter may come months after the start, and its refusal ends the worker.
+    """
+    warning = "this worker will stop at its first dead letter, because it cannot write to the topic %s: %s"
+    if server.call("GET", path("topics", topic), "partitions", math.inf, stop).get("closedAt"):
+        logger.warning(warning, topic, "the topic is closed")
+    try:
+        # Looking up an idempotency key needs the same rights as an append, and stores nothing.
+        server.call("GET", path("topics", topic, "keys", "oncelog-probe"), "partition", 0, stop)
+    except Error as error:
+        if error.code == "forbidden":
+            logger.warning(warning, topic, error)
+
+
+def dead_letters(topic: str, record: dict[str, Any], origin: str, consumer: str, reason: str) -> Iterator[Outgoing]:
+    """Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
+
+    The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
+    partition for ever. So the second has only them and the record key, and the third is as short as can be.
+    """
+    added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
+    headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
+    key = key_of(record)
+    value = record.get("valueText", b64decode(record["valueBase64"]) if "valueBase64" in record else None)
+    content_type = record.get("contentType", JSON if "value" in record and value is not None else None)
+    yield encode(topic, value, key, None, headers, None, content_type)
+    short = {**added, "oncelog-omitted": "true"}
+    yield encode(topic, b"", key, None, short, None, None)
+    yield encode(topic, b"", None, None, {**short, "oncelog-error": reason[:100]}, None, None)
+
+
+def store_first_fit(letters: Iterable[Outgoing], store: Callable[[Outgoing], None]) -> None:
+    """Stores the first form of a letter that the server takes."""
+    *larger, shortest = letters
+    for letter in larger:
+        try:
+            return store(letter)
+        except Error as error:
+            if not blames_content(error):
+                raise
+    store(shortest)

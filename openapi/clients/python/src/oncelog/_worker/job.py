@@ -1,0 +1,226 @@
+"""One call of `work` or `transform`: its options, how its handler is called, and what a failure leads to."""
+
+from __future__ import annotations
+
+import math
+import random
+import sys
+import time
+from asyncio import CancelledError
+from collections.abc import Callable, Coroutine
+from concurrent.futures import Future, wait
+from contextlib import suppress
+from contextvars import Context, copy_context
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, Protocol, TypeVar
+
+from .._blame import find_producer_error
+from .._reader import Start
+from .._record import Outgoing, decode
+from .._runtime.logs import logger, warn_once
+from .._runtime.threads import Pool
+from .._server import Server, invalid, path
+from .._transaction import Transaction, Writer
+from .dead_letters import Letter, dead_letters, reason_of
+from .handlers import check_returned, warn_of_ignored_failure
+from .lease import Lease, Page, Stored
+from .page_limits import PageLimits
+
+_T = TypeVar("_T")
+
+# The calls end after so many seconds, or bytes of results. Then they are committed, and other partitions get a turn.
+TURN_TIME, TURN_BYTES = 1.0, 256 << 10
+_MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
+MAX_CONCURRENCY = 256
+TICK = 0.05  # seconds between two looks at the clock and at `stop`
+_STOP_TIME = 8.0  # seconds for which a job that has stopped waits for the server; Docker kills a program after ten
+_MAX_REQUESTS = 1 << 16  # in effect no limit: a commit must never queue behind reads that wait for records
+
+
+class Flag(Protocol):
+    """A threading.Event or an asyncio.Event."""
+
+    def is_set(self) -> bool: ...
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    """The keyword arguments of `work` and `transform`, which README.md explains."""
+
+    start: Start = "earliest"
+    workers: int = 1
+    concurrency: int = 1
+    member: str | None = None
+    lease: float = 30
+    max_records: int = 1_000  # a crash repeats up to so many finished calls of a serial worker, also on a gateway
+    retry_delay: float = 1
+    dead_letter_topic: str | None = None
+    max_attempts: int = 10
+    raw: bool = False
+    stop: Flag | None = None
+
+    def check(self, topic: str, transactional: bool) -> None:
+        if min(self.workers, self.max_attempts) < 1:
+            raise invalid("workers and max_attempts must be at least 1")
+        if self.dead_letter_topic == topic:
+            raise invalid("the dead-letter topic must differ from the topic that the worker reads")
+        if type(self.concurrency) is not int or not 1 <= self.concurrency <= MAX_CONCURRENCY:
+            raise invalid(f"concurrency must be a whole number from 1 to {MAX_CONCURRENCY}")
+        if self.concurrency > 1 and transactional:
+            raise invalid("transform cannot take concurrency, because it commits its results in order; use workers")
+        if self.concurrency > 1 and self.workers > 1:
+            raise invalid("concurrency cannot be combined with several workers; it already covers all partitions")
+
+
+@dataclass(eq=False)
+class Turn:
+    """What the handler has done with the records of a page."""
+
+    page: Page
+    results: list[list[Outgoing]] = field(default_factory=list)  # of each record that is done
+    size: int = 0  # of the results, in bytes
+    failure: BaseException | None = None  # at the record after them
+    took: float = 0.0  # seconds, without the wait for a thread or the event loop
+
+
+Calls = Coroutine[Any, Any, None]  #: calls the handler
+
+
+def _drive_here(calls: Calls) -> None:
+    """Without a loop the coroutine awaits nothing, so one step runs all of it."""
+    with suppress(StopIteration):
+        calls.send(None)
+
+
+@dataclass
+class Job:
+    server: Server
+    writer: Writer
+    topic: str
+    consumer: str
+    handler: Callable[..., Any]
+    transactional: bool  # the handler also takes a Transaction
+    options: Options
+    on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
+    halted: bool = False
+    max_ranges: int = 500  # that the server stores with a position
+    takes_several_letters: bool = False  # the server lists them even if they come in one transaction
+    takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
+    takes_release: bool = False  # the server accepts `release` in claims
+    takes_within: bool = False  # the server checks the cursor of a commit
+    is_serial_on_gateway: bool = False  # the server keeps its records in Kafka, and `concurrency` is 1
+    page_limits: PageLimits = field(default_factory=PageLimits)
+    context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
+    _caller_exception: BaseException | None = field(default_factory=lambda: sys.exc_info()[1])  # that it is handling
+    _requests: Pool = field(default_factory=lambda: Pool("oncelog-worker", _MAX_REQUESTS))
+    _handlers: Pool = field(default_factory=lambda: Pool("oncelog-handler", MAX_CONCURRENCY))
+    _stopped_at: float = math.inf
+    _last_call: float = -math.inf  # when it ended
+
+    @property
+    def url(self) -> str:
+        return path("topics", self.topic, "consumers", self.consumer)
+
+    def stopped(self) -> bool:
+        """A job stops for good, even if the program clears its event again."""
+        if self.halted or (self.options.stop is not None and self.options.stop.is_set()):
+            self._stopped_at = min(self._stopped_at, time.monotonic())
+        return self._stopped_at < math.inf
+
+    def is_late(self) -> bool:
+        """Tells whether the job has stopped, and has waited long enough for the server since its last call."""
+        return self.stopped() and time.monotonic() > max(self._stopped_at, self._last_call) + _STOP_TIME
+
+    def start(self, requests: Callable[[], _T]) -> Future[_T]:
+        """Makes requests in another thread. They cannot be cancelled, so a stop must be able to leave them behind."""
+        return self._requests.run(partial(self.context.copy().run, requests))
+
+    def wait(self, *requests: Future[Any] | None) -> bool:
+        """Waits for requests to end. Returns False if the job becomes late first."""
+        while wait([one for one in requests if one], TICK).not_done:
+            if self.is_late():
+                return False
+        return True
+
+    def call(self, turn: Turn, end: float) -> None:
+        """Hands a page's records to the handler, until one fails or the time `end` has come."""
+        calls = self._call_handler(turn, end)
+        if self.on_loop:
+            self.context.copy().run(self.on_loop, calls).result()
+        else:
+            _drive_here(calls)
+
+    def start_call(self, turn: Turn) -> Future[None]:
+        """Like `call`, but in a task or a thread of its own."""
+        calls = self._call_handler(turn, math.inf)
+        if self.on_loop:
+            return self.context.copy().run(self.on_loop, calls)
+        return self._handlers.run(partial(self.context.copy().run, _drive_here, calls))
+
+    def failure_of(self, turn: Turn) -> BaseException | None:
+        """Returns what the handler has raised. Cancelling the worker cancels the handler, which does not count."""
+        return None if self.halted and isinstance(turn.failure, CancelledError) else turn.failure
+
+    async def _call_handler(self, turn: Turn, end: float) -> None:
+        """This is a coroutine so that asyncio can run a whole turn on its loop, with one change of threads."""
+        lease, began = turn.page.lease, time.monotonic()
+        for record in decode(turn.page.records, lease.partition, self.options.raw):
+            if lease.lost or self.stopped() or (turn.results and (turn.size > TURN_BYTES or time.monotonic() > end)):
+                return
+            tx = Transaction() if self.transactional else None
+            try:
+                returned = self.handler(record, tx) if tx else self.handler(record)
+                if self.on_loop:
+                    returned = await returned
+                results = tx._end() if tx else []
+            except (Exception, CancelledError) as error:  # the handler may have awaited a task that was cancelled
+                turn.failure = error
+                return
+            finally:
+                if tx:
+                    tx._abort_if_open()
+                self._last_call = ended = time.monotonic()
+                turn.took = ended - began
+            if results:
+                turn.size += sum(len(result.json) for result in results)
+            if returned is not None:
+                check_returned(returned, has_loop=self.on_loop is not None)
+                warn_of_ignored_failure(returned, self.consumer)
+            turn.results.append(results)
+
+    def count_failure(
+        self, lease: Lease, record: Stored, attempt: int, failure: BaseException, is_hopeless: bool = False
+    ) -> float | None:
+        """Logs a failed attempt. Returns the delay before the next, or None if it was the last.
+
+        If the handler's producer is fenced or has stopped, it raises that error, because every healthy record would
+        become a dead letter too. It allows one retry, for a handler that makes a new producer for each call.
+        """
+        origin = self._origin(lease, record)
+        logger.warning("%s: attempt %d has failed", origin, attempt, exc_info=failure)
+
+        is_last = self.options.dead_letter_topic and (is_hopeless or attempt >= self.options.max_attempts)
+        if (attempt > 1 or is_last) and (error := self.producer_error(failure)):
+            logger.warning("%s: the worker stops, because its handler's producer is fenced or has stopped", origin)
+            raise error
+        return None if is_last else self.delay_after(attempt)
+
+    def producer_error(self, failure: BaseException) -> Exception | None:
+        """Returns the error of a fenced or stopped producer, if that has made the handler fail."""
+        return find_producer_error(failure, unrelated=self._caller_exception)
+
+    def delay_after(self, attempt: int) -> float:
+        first = self.options.retry_delay
+        if math.isnan(first):  # the retry would never be due
+            warn_once("retry_delay is NaN, so the worker uses the default; pass a number of seconds")
+            first = Options.retry_delay
+        return min(first * 2.0 ** min(attempt - 1, 30), max(_MAX_DELAY, first)) * random.uniform(0.8, 1.2)
+
+    def letter(self, lease: Lease, record: Stored, attempts: int, failure: BaseException) -> Letter:
+        origin, reason = self._origin(lease, record), reason_of(failure)
+        forms = list(dead_letters(str(self.options.dead_letter_topic), record, origin, self.consumer, reason))
+        return Letter(record["offset"], forms, origin, attempts, reason)
+
+    def _origin(self, lease: Lease, record: Stored) -> str:
+        return f"{self.topic}/{lease.partition}/{record['offset']}"

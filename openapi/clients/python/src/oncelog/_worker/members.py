@@ -1,0 +1,154 @@
+"""The member names under which a worker claims, and the requests that end their leases."""
+
+from __future__ import annotations
+
+import re
+import threading
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping
+from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
+from itertools import count
+from typing import Any
+
+from .._runtime.threads import Pool
+from .._server import Error
+from .claim_policy import MAX_KEPT, ClaimPolicy
+from .lease import Lease
+
+_MAX_RELEASED = 1_024  # generations in one request
+
+
+class Members:
+    """The names of one worker, and the leases that it has yet to release. Any thread may call it.
+
+    A claim ends all leases of its name, so a name claims again only after the worker has finished with all of them.
+    Leases are released by generation if the server can do that, and otherwise by name. A name that has been released
+    is not used again, so a release that arrives late cannot end a newer lease. The names of an earlier process are the
+    exception: a restarted worker releases them, waits for the responses, and then claims under the same names.
+    """
+
+    def __init__(self, worker: str, policy: ClaimPolicy, send_release: Callable[[dict[str, Any]], None]) -> None:
+        self._worker, self._policy, self._send_release = worker, policy, send_release
+        self._lock = threading.RLock()
+        self._numbers = count()
+        self._claimant: str | None = None  # the name of the current claim, or of the last one if it got nothing
+        self._has_claimed = False
+        self._lease_counts: Counter[str] = Counter()  # by name, of the leases that the worker still uses
+        self._unused: list[str] = []  # names without such leases
+        self._fenced: set[str] = set()  # names that have lost a lease, and so may hold others that are unknown
+        self._ended: list[int] = []  # generations to release
+        self._requests = Pool("oncelog-worker", MAX_KEPT)
+
+    def claimant(self) -> str:
+        """Returns the name for a claim. It stays the same until a claim gets leases."""
+        with self._lock:
+            if not self._claimant:
+                self._claimant = self._unused.pop() if self._unused else f"{self._worker}.{next(self._numbers)}"
+            return self._claimant
+
+    def note_claim_sent(self) -> None:
+        self._has_claimed = True
+
+    def note_granted(self, member: str, leases: int) -> None:
+        with self._lock:
+            self._lease_counts[member], self._claimant = leases, None
+
+    def note_ended(self, lease: Lease, was_fenced: bool) -> None:
+        """Queues the release of a lease, for the next claim or for `release_ended`."""
+        with self._lock:
+            self._ended.append(lease.generation)
+            if was_fenced:
+                self._fenced.add(lease.member)
+
+            self._lease_counts[lease.member] -= 1
+            if self._lease_counts[lease.member]:
+                return
+
+            del self._lease_counts[lease.member]
+            if lease.member in self._fenced:
+                self._fenced.remove(lease.member)
+                self._retire(lease.member)
+            else:
+                self._unused.append(lease.member)
+
+    def is_fenced(self, member: str) -> bool:
+        return member in self._fenced
+
+    def take_ended(self) -> list[int]:
+        """Returns the generations that a claim should release. If the claim fails, pass them to `release_ended`."""
+        with self._lock:
+            if self._policy.releases_by_generation:
+                taken, self._ended = self._ended[:_MAX_RELEASED], self._ended[_MAX_RELEASED:]
+                return taken
+
+            self.release_ended()
+            return []
+
+    def release_ended(self, unconfirmed: Iterable[int] = ()) -> None:
+        """Releases the queued leases in the background."""
+        with self._lock:
+            self._ended += unconfirmed
+            if not self._policy.releases_by_generation:
+                self._retire_unused()
+            while self._ended:
+                self._requests.run(partial(self._release_generations, self.take_ended()))
+
+    def fall_back_if_refused(self, error: Error) -> bool:
+        """Goes over to releasing by name if the error of a request with `release` may come from an older server."""
+        if error.retryable or error.problem.get("status") not in (400, 422, 501):
+            return False
+
+        with self._lock:
+            self._policy.releases_by_generation = False
+            self._retire_unused()
+        return True
+
+    def release_strays(self, positions: Iterable[Mapping[str, Any]], known: set[int]) -> list[Future[None]]:
+        """Releases the leases of this worker's names whose generations are not known. Returns the requests."""
+        own_name = re.compile(rf"{re.escape(self._worker)}\.[0-9]+")
+        strays = [p for p in positions if own_name.fullmatch(p.get("holder") or "") and p["generation"] not in known]
+
+        with self._lock:
+            self._ended += [stray["generation"] for stray in strays if stray["holder"] in self._lease_counts]
+            holders = {stray["holder"] for stray in strays}
+
+            # A name in use is not released, because its next claim ends the unknown leases. Before this process has
+            # claimed, all names are released: the leases belong to an earlier process, which a record may have crashed.
+            # The release makes the server hand out those partitions in smaller groups, which isolates that record.
+            in_use = {self._claimant, *self._lease_counts} if self._has_claimed else set()
+            return [self._retire(name) for name in holders - in_use]
+
+    def end_waiting_claim(self) -> None:
+        if member := self._claimant:
+            self._release_name(member)
+
+    def release_all(self) -> list[Future[Any]]:
+        """Releases by name after the last lease, which covers unknown leases too. Returns all requests in flight."""
+        with self._lock:
+            self._retire_unused()
+            if self._claimant:
+                self._retire(self._claimant)
+        return self._requests.unfinished()
+
+    def _retire_unused(self) -> None:
+        self._ended.clear()
+        for member in self._unused.copy():
+            self._retire(member)
+
+    def _retire(self, member: str) -> Future[None]:
+        if member in self._unused:
+            self._unused.remove(member)
+        return self._requests.run(partial(self._release_name, member))
+
+    def _release_name(self, member: str) -> None:
+        with suppress(Error):  # then its leases expire
+            self._send_release({"member": member})
+
+    def _release_generations(self, generations: list[int]) -> None:
+        """Uses a name that never claims, because the request also ends all leases of its own name."""
+        try:
+            self._send_release({"member": f"{self._worker}.r", "release": generations})
+        except Error as error:
+            self.fall_back_if_refused(error)  # after any other error, the leases expire

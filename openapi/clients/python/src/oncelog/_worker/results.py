@@ -1,0 +1,167 @@
+"""Stores what a serial worker has done in one round, in as few requests as the server's limits allow."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+from .._record import Outgoing
+from .._server import Error, blames_content
+from .._topics import Shape
+from .commit import MAX_COMMITS, Commits, blamed_commit
+from .dead_letters import Letter, store_first_fit
+from .job import Job, Turn
+from .lease import Lease
+from .window import Progress
+
+_MAX_DESTINATIONS = 100  # partitions that one transaction may append to
+_MAX_BYTES = 800 << 10  # of a transaction's results; leaves room for its commits within nginx's default limit of 1 MiB
+_TOPIC_GONE = ("unknown-topic", "topic-deleting", "topic-closed")
+
+_Sizes = Counter[tuple[str, int]]  # bytes of results, by topic and partition
+
+
+class _Part(NamedTuple):
+    """Consecutive records of a turn that are committed together."""
+
+    turn: Turn
+    results: list[list[Outgoing]]  # of each record
+
+    def position(self) -> int:
+        """Returns the offset to commit. The turn's earlier parts must have been committed."""
+        return self.turn.page.position(len(self.results))
+
+    def records(self) -> list[Outgoing]:
+        return [result for of_record in self.results for result in of_record]
+
+
+class RoundCommit:
+    def __init__(self, job: Job, commits: Commits) -> None:
+        self._job, self._commits = job, commits
+        self._refused: set[Turn] = set()  # their later parts must not be committed, or a record would be skipped
+
+    def store(self, turns: list[Turn]) -> None:
+        """Commits the records that are done, with their results, and removes them from their pages.
+
+        If the server refuses the results of a single record, that becomes the failure of its turn where dead letters
+        are kept. Otherwise no retry could help, and the refusal is raised.
+        """
+        fetched = {turn: len(turn.page.records) for turn in turns}
+        self._store_parts([_Part(turn, turn.results) for turn in turns if turn.results or not turn.page.records])
+
+        for turn in turns:
+            if not turn.page.lease.lost:
+                stored = fetched[turn] - len(turn.page.records)
+                self._job.page_limits.note_commit(turn.page.lease.partition, len(turn.results), stored)
+
+    def _store_parts(self, parts: list[_Part]) -> None:
+        if not any(any(part.results) for part in parts):
+            return self._commit(parts)
+
+        for first in range(0, len(parts), MAX_COMMITS):
+            for transaction in self._split_at_limits(parts[first : first + MAX_COMMITS]):
+                self._store_or_halve(transaction)
+
+    def store_letter(self, turn: Turn, letter: Letter) -> None:
+        """Commits the first record of the turn's page with its dead letter."""
+        store_first_fit(letter.forms, lambda form: self._commit([_Part(turn, [[form]])]))
+        if _is_committed(turn.page.lease, letter.offset):
+            letter.log_stored()
+
+    def _split_at_limits(self, parts: list[_Part]) -> Iterator[list[_Part]]:
+        """Splits beforehand, because a transaction that is refused fails the server's health check."""
+        records = [record for part in parts for record in part.records()]
+        shapes = {topic: self._shape_of(topic) for topic in {record.topic for record in records}}
+        if _fits_however_routed(records, shapes):
+            yield parts
+            return
+
+        transaction, used = list[_Part](), _Sizes()
+        for turn, results in parts:
+            first = 0
+            for n, of_record in enumerate(results):
+                needed = _sizes(of_record, shapes, turn.page.lease.partition)
+                if used and needed and not _has_room(used, needed, shapes):
+                    yield [*transaction, _Part(turn, results[first:n])] if n > first else transaction
+                    transaction, used, first = [], _Sizes(), n
+                used.update(needed)
+            transaction.append(_Part(turn, results[first:]))
+        yield transaction
+
+    def _shape_of(self, topic: str) -> Shape:
+        with suppress(Error):  # the transaction fails in the same way, and shows which record is the cause
+            return self._job.writer.shape_of(topic, self._job.is_late)
+        return Shape(partitions=1, max_batch_bytes=_MAX_BYTES, valid_until=0)
+
+    def _store_or_halve(self, parts: list[_Part]) -> None:
+        """Halves a refused transaction until the record that causes the refusal is alone."""
+        parts = [part for part in parts if part.turn not in self._refused]
+        try:
+            self._commit(parts)
+        except Error as error:
+            if halves := _halves(parts):
+                for half in halves:
+                    self._store_or_halve(half)
+                return
+
+            [(turn, results)] = parts
+            if not (self._job.options.dead_letter_topic and any(results) and _blames_results(error)):
+                raise
+            turn.failure = error
+            self._refused.add(turn)
+
+    def _commit(self, parts: list[_Part]) -> None:
+        if any(any(part.results) for part in parts):
+            self._commits.commit_results({part.turn.page.lease: (part.position(), part.records()) for part in parts})
+        else:
+            self._commits.commit({part.turn.page.lease: Progress(part.position()) for part in parts})
+
+        for turn, results in parts:
+            if not turn.page.lease.lost:
+                turn.page.records = turn.page.records[len(results) :]
+
+
+def _is_committed(lease: Lease, offset: int) -> bool:
+    """If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored."""
+    if isinstance(lease.lost, Error) and lease.lost.code == "offset-behind":
+        return bool(lease.lost.problem.get("nextOffset") == offset + 1)
+    return lease.position > offset
+
+
+def _fits_however_routed(records: list[Outgoing], shapes: dict[str, Shape]) -> bool:
+    """Saves hashing each record key in the usual case of small results for few partitions."""
+    size = sum(len(record.json) for record in records)
+    is_small = size <= _MAX_BYTES and all(size <= shape.max_batch_bytes for shape in shapes.values())
+    return is_small and sum(shape.partitions for shape in shapes.values()) <= _MAX_DESTINATIONS
+
+
+def _sizes(results: list[Outgoing], shapes: dict[str, Shape], source: int) -> _Sizes:
+    sizes = _Sizes()
+    for result in results:
+        sizes[result.topic, result.route(shapes[result.topic].partitions, lambda: source)] += len(result.json)
+    return sizes
+
+
+def _has_room(used: _Sizes, needed: _Sizes, shapes: dict[str, Shape]) -> bool:
+    destinations = len(used) + sum(destination not in used for destination in needed)
+    if destinations > _MAX_DESTINATIONS or used.total() + needed.total() > _MAX_BYTES:
+        return False
+    return all(used[topic, at] + size <= shapes[topic].max_batch_bytes for (topic, at), size in needed.items())
+
+
+def _halves(parts: list[_Part]) -> list[list[_Part]]:
+    """Returns nothing for a single record."""
+    if half := len(parts) // 2:
+        return [parts[:half], parts[half:]]
+
+    [(turn, results)] = parts
+    if half := len(results) // 2:
+        return [[_Part(turn, results[:half])], [_Part(turn, results[half:])]]
+    return []
+
+
+def _blames_results(error: Error) -> bool:
+    """A missing topic that is blamed on a commit is the worker's input, so no other record would fare better."""
+    return blames_content(error) or (error.code in _TOPIC_GONE and blamed_commit(error) is None)

@@ -1,0 +1,311 @@
+"""The loop of a worker that handles one record at a time.
+
+It works in rounds: it calls the handler for the pages that have arrived, and commits them all with one request. A
+partition that has caught up is kept if the claim policy allows it, and a thread waits there for its next page. A
+partition with a backlog is given back after each round, and so are all while the handler is slow, so that other
+programs get their share.
+
+Pages wait in one queue, whether they come from a claim, a kept partition or a retry, so none can starve the others.
+The thread that calls the handler makes no request itself.
+"""
+
+from __future__ import annotations
+
+import math
+import queue
+import threading
+import time
+from collections import deque
+from collections.abc import Callable, Iterable
+from concurrent.futures import Future
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+from .._server import Error
+from .claim import WAIT_MS, Claims
+from .claim_policy import BUSY_AFTER, KEEP_TIME, MAX_KEPT
+from .job import TICK, TURN_BYTES, TURN_TIME, Job, Turn
+from .lease import Lease, Page
+from .results import RoundCommit
+
+
+@dataclass
+class _Retry:
+    """A record that has failed. Its partition waits for it."""
+
+    page: Page
+    failures: int
+    due: float
+
+
+class Serial:
+    def __init__(self, job: Job, claims: Claims) -> None:
+        self._job, self._claims = job, claims
+        self._claiming: Future[None] | None = None
+        self._claim_ends = 0.0  # when the server stops waiting for a partition
+        self._requests: list[Future[None]] = []  # the last that the loop has waited for
+        self._retries: dict[Lease, _Retry] = {}
+        self._limit = job.options.max_records  # of the next page
+        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._lock = threading.RLock()  # of the next three
+        self._pages: deque[Page] = deque()  # that wait for the handler
+        self._kept: set[Lease] = set()  # that wait for their next page
+        self._turns: list[Turn] = []  # of this round, whose commit has not begun; the handler is at the last one
+        self._early_commit: Future[None] | None = None  # of the turns before a slow call
+        self._calling_since = self._turn_since = math.inf  # when the handler began this round, and its last turn
+        self._last_round, self._was_quick = time.monotonic(), False
+        claims.on_tick = self._share_if_busy
+
+    def run(self) -> None:
+        try:
+            while not self._claims.is_over():
+                if self._claiming and self._claiming.done():
+                    self._claiming.result()
+                    self._claiming = None
+                self._release_unwanted()
+                self._queue_retries()
+                if self._pages:
+                    self._take_round()
+                else:
+                    self._claim()
+                    with suppress(queue.Empty):
+                        self._wakeups.get(timeout=TICK)
+        finally:
+            self._job.halted = True
+            self._job.wait(*self._requests, self._early_commit, self._claiming)
+
+    def _wait_for(self, *requests: Callable[[], None]) -> None:
+        self._requests = [self._job.start(one) for one in requests]
+        if self._job.wait(*self._requests):
+            for one in self._requests:
+                one.result()
+
+    def _release_unwanted(self) -> None:
+        """Releases the waiting partitions that the worker may no longer hold."""
+        with self._lock:
+            idle = [lease for lease in self._kept if not self._claims.may_keep(lease)]
+            self._release([*idle, *filter(self._claims.blocks_releases, self._retries)])
+
+    def _release(self, leases: Iterable[Lease]) -> None:
+        """Releases partitions that the handler is not working on, all with one request."""
+        with self._lock:
+            if not (leaving := set(leases)):
+                return
+
+            self._kept -= leaving
+            for lease in leaving:
+                self._claims.give_back(lease)
+            self._claims.release_now()
+
+    def _queue_retries(self) -> None:
+        """Retries and claims take turns. Otherwise slow retries would leave no time for any other partition."""
+        now = time.monotonic()
+        with self._lock:
+            is_claim_due = self._claiming and self._claim_ends <= now
+            if not is_claim_due and not any(map(self._is_retry, self._pages)):
+                self._pages += [one.page for lease, one in self._retries.items() if lease.lost or one.due <= now]
+
+    def _is_retry(self, page: Page) -> bool:
+        return page.lease in self._retries
+
+    def _may_claim(self) -> bool:
+        """A worker claims unless a backlog or a retry waits for its handler.
+
+        If it keeps no partitions, it first handles all pages, because each claim could add hundreds more.
+        """
+        with self._lock:
+            if self._claiming or self._claims.is_over():
+                return False
+            if not self._claims.policy.keeps_idle_partitions(time.monotonic()):
+                return not self._pages
+            return all(page.is_last for page in self._pages)
+
+    def _claim(self) -> None:
+        if self._may_claim():
+            self._claim_ends = min([time.monotonic() + WAIT_MS / 1000, *(one.due for one in self._retries.values())])
+            self._claiming = self._job.start(self._claim_while_quick)
+            self._claiming.add_done_callback(lambda _: self._wakeups.put(None))
+
+    def _claim_while_quick(self) -> None:
+        """Gathers the partitions that are nearly caught up, without waiting for a round's commit after each.
+
+        It ends at a claim that brings several. After a crash, the server hands out the partitions in groups, and
+        gathering those into one round would let the same record crash them all again.
+        """
+        while pages := self._claims.claim(self._limit, max(0, math.ceil((self._claim_ends - time.monotonic()) * 1000))):
+            with self._lock:
+                self._pages += pages
+            is_quick = self._was_quick and time.monotonic() < min(self._calling_since + BUSY_AFTER, self._claim_ends)
+            if not is_quick or len(pages) > 1 or not self._may_keep(pages[0]) or len(self._claims.held) >= MAX_KEPT:
+                return
+            self._wakeups.put(None)
+
+    def _may_keep(self, page: Page) -> bool:
+        return page.is_last and not page.closed and self._claims.may_keep(page.lease)
+
+    def _watch(self, lease: Lease, offset: int) -> None:
+        """Waits for the next page of a kept partition, or gives it back once the worker has been idle for long."""
+        page = None
+        try:
+            while not page and lease in self._kept and (left := self._last_round + KEEP_TIME - time.monotonic()) > 0:
+                page = self._claims.read(lease, offset, self._limit, math.ceil(left * 1000))
+                if not page or page.earliest is not None or page.closed:
+                    break
+                page = page if page.end > offset else None
+        finally:  # after an error, too: the claim that gets the partition next reports it
+            with self._lock:
+                if lease in self._kept and page and page.end > offset:
+                    self._pages.append(page)
+                    self._kept.remove(lease)
+                elif lease in self._kept:
+                    is_worker_idle = time.monotonic() >= self._last_round + KEEP_TIME
+                    self._release(self._kept if is_worker_idle else [lease])
+            self._wakeups.put(None)
+
+    def _share_if_busy(self) -> None:
+        """Gives back the partitions that a slow call keeps waiting, and commits those that came before it."""
+        with self._lock:
+            now = time.monotonic()
+            if now > self._calling_since + BUSY_AFTER:
+                self._release(self._kept.union(self._drop_pages(lambda _: True)))
+            if now > self._turn_since + BUSY_AFTER and not self._early_commit and (finished := self._turns[:-1]):
+                del self._turns[:-1]
+                self._early_commit = self._job.start(partial(self._commit_early, finished))
+
+    def _drop_pages(self, is_unwanted: Callable[[Lease], bool]) -> set[Lease]:
+        """Removes pages from the queue, except retries. Returns their leases."""
+        with self._lock:
+            dropped = {page.lease for page in self._pages if is_unwanted(page.lease) and not self._is_retry(page)}
+            self._pages = deque(page for page in self._pages if page.lease not in dropped)
+            return dropped
+
+    def _commit_early(self, turns: list[Turn]) -> None:
+        self._finish(turns, kept=set())
+        self._claims.release_now()
+
+    def _renew(self) -> None:
+        """Finds out whether overdue leases are still this worker's, before the handler gets their records."""
+        with suppress(Error):  # the job has stopped
+            self._job.server.retry(self._claims.commits.renew_overdue, math.inf, self._job.stopped)
+
+    def _read_again(self, page: Page) -> None:
+        """No handler or dead letter may get a record that has been erased while its page waited."""
+        now = self._claims.read(page.lease, page.position(0), max(len(page.records), 1), 0)
+        if now and now.earliest is None:
+            page.records = [record for record in now.records if record["offset"] < page.end]
+            page.end, page.arrived = min(page.end, now.end), now.arrived
+        else:  # the next claim reports trimmed records
+            self._release([page.lease])
+
+    def _take_round(self) -> None:
+        if any(page.lease.is_overdue() for page in self._pages.copy()):
+            self._wait_for(self._renew)
+        self._wait_for(*(partial(self._read_again, page) for page in self._pages.copy() if not page.is_fresh()))
+        if not self._pages[0].is_fresh():  # it has waited for the reads of the others
+            self._wait_for(partial(self._read_again, self._pages[0]))
+        try:
+            self._call()
+        except BaseException:  # such as Ctrl-C: what is done is done
+            self._job.halted = True
+            self._wait_for(partial(self._store, [Turn(turn.page, turn.results[:]) for turn in self._turns]))
+            raise
+        turns, self._turns = self._turns, []
+        self._wait_for(partial(self._end_round, turns))
+
+    def _call(self) -> None:
+        """Hands the oldest page to the handler, and the next ones that fit into the same commit."""
+        room, size, partitions = self._job.options.max_records, 0, []
+        with self._lock:
+            page: Page | None = self._pages.popleft()
+            began = self._calling_since = time.monotonic()
+
+        try:
+            while page:
+                self._job.page_limits.shorten(page)
+                with self._lock:
+                    self._turns.append(turn := Turn(page))
+                    self._turn_since = time.monotonic()
+                self._job.call(turn, began + TURN_TIME)
+                if page.records:
+                    self._claims.policy.note_handler_time(time.monotonic() - self._turn_since)
+                partitions.append(page.lease.partition)
+                room, size = room - len(turn.results), size + turn.size
+                is_full = size > TURN_BYTES or time.monotonic() > began + BUSY_AFTER or self._job.stopped()
+                page = None if is_full else self._next_page(room)
+        finally:
+            with self._lock:
+                self._calling_since, self._turn_since, self._last_round = math.inf, math.inf, time.monotonic()
+
+        self._was_quick = self._last_round < began + BUSY_AFTER
+        self._claims.policy.note_serial_pages(self._last_round, partitions)
+
+    def _next_page(self, room: int) -> Page | None:
+        """A retry joins no round: it may be slow again, and would hold up the commit of the others."""
+        with self._lock:
+            page = self._pages[0] if self._pages else None
+            fits = page and len(page.records) <= room and page.is_fresh() and not self._is_retry(page)
+            return self._pages.popleft() if fits else None
+
+    def _end_round(self, turns: list[Turn]) -> None:
+        """Commits the turns, and claims the next partitions."""
+        if not self._was_quick:  # these were claimed for a handler that was faster
+            self._release(self._drop_pages(lambda lease: lease.is_shared))
+
+        kept = set()
+        for turn in turns:
+            if len(turn.results) == len(turn.page.records):
+                self._limit = min(self._job.options.max_records, 2 * self._limit)
+                if self._was_quick and self._may_keep(turn.page):
+                    kept.add(turn)
+            elif turn.results:  # a slow handler should not fetch records that it will not get to
+                self._limit = min(self._job.options.max_records, 2 * len(turn.results))
+        if len(kept) == len(turns):  # the next partition need not wait for this commit
+            self._claim()
+
+        self._finish(turns, kept)
+        if self._early_commit:
+            self._early_commit.result()
+            self._early_commit = None
+
+        with self._lock:
+            if self._may_claim():
+                self._claim()
+            else:
+                self._claims.release_now()
+
+    def _finish(self, turns: list[Turn], kept: set[Turn]) -> None:
+        """Commits the turns. Then it keeps each partition, gives it back, or retries its record later."""
+        self._store(turns)
+        for turn in turns:
+            if not self._hold_on(turn, turn in kept):
+                self._claims.give_back(turn.page.lease, uncommitted=bool(turn.page.records))
+
+    def _store(self, turns: list[Turn]) -> None:
+        RoundCommit(self._job, self._claims.commits).store([turn for turn in turns if not turn.page.lease.lost])
+
+    def _hold_on(self, turn: Turn, may_keep: bool) -> bool:
+        """Lets a partition wait for a retry or its next page. Returns False if it is to be given back instead."""
+        page, lease, failure = turn.page, turn.page.lease, self._job.failure_of(turn)
+        earlier = self._retries.pop(lease, None)
+        if failure and not lease.lost:
+            return self._retry_later(turn, failure, 1 + (earlier.failures if earlier else 0))
+        if lease.lost or not may_keep or len(self._kept) >= MAX_KEPT:
+            return False
+        with self._lock:
+            self._kept.add(lease)
+        self._job.start(partial(self._watch, lease, page.end))
+        return True
+
+    def _retry_later(self, turn: Turn, failure: BaseException, attempt: int) -> bool:
+        """Counts a failure at the first record. Returns False if the record has become a dead letter instead."""
+        page, record = turn.page, turn.page.records[0]
+        page.records, page.end, page.is_last = [record], record["offset"] + 1, False
+        page.arrived = -math.inf  # so it is read again: it may be gone, or the handler may have changed its value
+        delay = self._job.count_failure(page.lease, record, attempt, failure)
+        if delay is None:
+            letter = self._job.letter(page.lease, record, attempt, failure)
+            RoundCommit(self._job, self._claims.commits).store_letter(turn, letter)
+            return False
+        self._retries[page.lease] = _Retry(page, attempt, time.monotonic() + delay)
+        return True

@@ -1,0 +1,270 @@
+"""Decides which records of a partition may be handled at once, and what can be committed.
+
+It is a port of the Go package store/window, which explains the rules, and passes the same cases. It has no threads,
+clock or I/O, and keeps no content of a record.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections import OrderedDict, deque
+from collections.abc import Iterable
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Literal, NamedTuple
+
+from .ranges import Range
+
+_MAX_AHEAD = 1_000_000  # offsets after a position that it can store as done
+_BRAKE_AFTER = 10  # first attempts that fail with no success between
+_WARY_FOR = 10  # first attempts that must succeed after one has failed
+
+
+class Progress(NamedTuple):
+    """What can be committed."""
+
+    position: int
+    done: tuple[Range, ...] = ()  # the later offsets that are done
+
+
+@dataclass(eq=False, slots=True)
+class _Run:
+    """Open records with consecutive offsets and one key. The fields after `key` describe the first of them."""
+
+    first: int
+    last: int
+    key: _Key | None = None
+    state: Literal["queued", "ready", "under way", "delayed"] = "queued"
+    failures: int = 0
+    began: int = 0  # the number of its newest attempt
+    first_failed: int = 0  # the number of the window's newest attempt when it first failed
+
+
+@dataclass(eq=False, slots=True)
+class _Key:
+    """A record key that has open records."""
+
+    hashed: int  # two keys with one hash merely wait for each other
+    runs: list[_Run]
+    suspect: int = 0  # the `first_failed` of its first dead letter since its last success
+
+
+def may_retry(retrying: int, places: int) -> bool:
+    """Retries take at most half of the places, and at least one, so that failing records leave room for the others."""
+    return retrying < max(1, places // 2)
+
+
+class Window:
+    """The open records of one partition under one lease. A record is open from `add` until `finish` or `give_up`."""
+
+    def __init__(self, first: int, done: Iterable[Range], max_ranges: int) -> None:
+        self.next = first  #: where to read on; every offset before it is open or done
+        self.failing = 0  #: how many open records have failed
+        self._size = max_ranges - 1  # at most one range follows each run, and a dead letter may add one
+        self._ahead = deque(done)  # the claim's ranges after `next`
+        self._after_gap = False  # no run has been opened since reading passed one of those ranges
+        self._runs: OrderedDict[_Run, None] = OrderedDict()  # ascending
+        self._by_first: dict[int, _Run] = {}
+        self._keys: dict[int, _Key] = {}
+        self._records = 0
+        # The ready records stand in two lines, each sorted by their failures and then their offsets.
+        self._untried: list[tuple[int, int]] = []
+        self._retries: list[tuple[int, int]] = []
+        self._attempts = 0  # that have begun; each has its number
+        self._accepted = 0  # the highest number of an accepted attempt
+        self._failed = 0  # first attempts since the last success
+        self._wary = 0  # how many more first attempts must succeed
+        self._took_newest = False
+        self.pass_to(first)
+
+    def __len__(self) -> int:
+        return self._records
+
+    def runs(self) -> int:
+        return len(self._runs)
+
+    def untried(self) -> int:
+        """Returns how many records are ready for their first attempt."""
+        return len(self._untried)
+
+    def failures(self, offset: int) -> int:
+        return self._by_first[offset].failures
+
+    def position(self) -> int:
+        return next(iter(self._runs)).first if self._runs else self.next
+
+    def unread_before(self, end: int) -> int:
+        """Returns how many offsets before `end` are neither open nor done."""
+        return max(0, end - self.next) - sum(len(range(first, min(last + 1, end))) for first, last in self._ahead)
+
+    def room(self) -> int:
+        """Returns how many more runs may fit. At 0, reading on is of no use."""
+        return self._free() if self._is_in_reach(self.next) else 0
+
+    def _free(self) -> int:
+        """A run always fits after one of the claim's ranges, because it takes that range's place."""
+        return max(self._size - len(self._runs) - len(self._ahead), 1 if self._after_gap or not self._runs else 0)
+
+    def _is_in_reach(self, offset: int) -> bool:
+        return not self._runs or offset - self.position() < _MAX_AHEAD
+
+    def add(self, offset: int, key: str | bytes | None) -> bool:
+        """Opens a record, unless it is open or done. Records must come in ascending order.
+
+        If it returns False, the record does not fit. The caller must then not pass it, which would count it as done.
+        """
+        if offset < self.next or (self._ahead and self._is_done_ahead(offset)):
+            self.pass_to(offset + 1)
+            return True
+        hashed = None if key is None else hash(key.encode() if isinstance(key, str) else key)
+        last = next(reversed(self._runs), None)
+        joined = last if last and last.last + 1 == offset and last.key and last.key.hashed == hashed else None
+        passes_a_range = self._ahead and self._ahead[0][1] < offset
+        if not self._is_in_reach(offset) or not (joined or passes_a_range or self._free()):
+            return False
+        if joined:
+            joined.last = offset
+        else:
+            self.pass_to(offset)
+            self._open(offset, hashed)
+        self._records += 1
+        self.pass_to(offset + 1)
+        return True
+
+    def _is_done_ahead(self, offset: int) -> bool:
+        return next((first <= offset for first, last in self._ahead if last >= offset), False)
+
+    def _open(self, offset: int, hashed: int | None) -> None:
+        run = self._by_first[offset] = _Run(offset, offset)
+        self._runs[run], self._after_gap = None, False
+        if hashed is not None:
+            run.key = self._keys[hashed] = self._keys.get(hashed) or _Key(hashed, [])
+            run.key.runs.append(run)
+        if not run.key or run.key.runs[0] is run:
+            self._make_ready(run)
+
+    def pass_to(self, offset: int) -> None:
+        """Notes that reading has reached an offset. Whatever was not added before it is done."""
+        self.next = max(self.next, offset)
+        while self._ahead and self._ahead[0][0] <= self.next:
+            self.next, self._after_gap = max(self.next, self._ahead.popleft()[1] + 1), True
+
+    def _line_of(self, run: _Run) -> list[tuple[int, int]]:
+        return self._retries if run.failures else self._untried
+
+    def _make_ready(self, run: _Run) -> None:
+        insort(self._line_of(run), (run.failures, run.first))
+        run.state = "ready"
+
+    def can_take(self, may_retry: bool) -> bool:
+        return bool(self._untried or (may_retry and self._retries))
+
+    def take(self, may_retry: bool) -> tuple[int, bool] | None:
+        """Returns the record that starts next, and whether it has failed before.
+
+        Retries go first, and then the oldest untried record. After a first attempt has failed, the oldest and the
+        newest take turns, so that new records pass a burst of failing ones. While braked, the newest goes before all.
+        """
+        if may_retry and self._retries and not (self.braked() and self._untried):
+            failures, offset = self._retries.pop(0)
+        elif self._untried:
+            self._took_newest = self.braked() or (self.wary() and not self._took_newest)
+            failures, offset = self._untried.pop(-1 if self._took_newest else 0)
+        else:
+            return None
+        self._attempts += 1
+        run = self._by_first[offset]
+        run.state, run.began = "under way", self._attempts
+        return offset, failures > 0
+
+    def fail(self, offset: int) -> None:
+        """Delays a record whose attempt has failed, until `wake`."""
+        if (run := self._by_first.get(offset)) and run.state == "under way":
+            if not run.failures:
+                run.first_failed, self._wary = self._attempts, _WARY_FOR
+                self._failed += 1
+                self.failing += 1
+            run.state = "delayed"
+            run.failures += 1
+
+    def postpone(self, offset: int) -> None:
+        """Like `fail`, for a record whose attempt was never made."""
+        if (run := self._by_first.get(offset)) and run.state == "under way":
+            run.state = "delayed"
+
+    def wake(self, offset: int) -> None:
+        if (run := self._by_first.get(offset)) and run.state == "delayed":
+            self._make_ready(run)
+
+    def finish(self, offset: int, accepted: bool) -> bool:
+        """Makes the first record of a run done. For any other offset it returns False, so that no run splits.
+
+        A record that is not accepted was erased or trimmed.
+        """
+        if not (run := self._by_first.pop(offset, None)):
+            return False
+        if accepted:
+            self._note_accepted(run)
+        if run.state == "ready":
+            line = self._line_of(run)
+            del line[bisect_left(line, (run.failures, offset))]
+        was_first_of_key = run.state != "queued"
+        self._records -= 1
+        self.failing -= run.failures > 0
+        run.first, run.failures, run.began, run.state = offset + 1, 0, 0, "queued"
+        if run.first <= run.last:
+            self._by_first[run.first] = run
+        else:
+            del self._runs[run]
+            if run.key:
+                run.key.runs.remove(run)
+        if run.key and not run.key.runs:
+            del self._keys[run.key.hashed]
+        elif run.key and was_first_of_key:
+            self._make_ready(run.key.runs[0])
+        return True
+
+    def _note_accepted(self, run: _Run) -> None:
+        self._accepted, self._failed = max(self._accepted, run.began), 0
+        if not run.failures:
+            self._wary = max(0, self._wary - 1)
+        if run.key:
+            run.key.suspect = 0
+
+    def give_up(self, offset: int) -> None:
+        """Finishes a record that has become a dead letter."""
+        if (run := self._by_first.get(offset)) and run.key and run.failures and not run.key.suspect:
+            run.key.suspect = run.first_failed
+        self.finish(offset, accepted=False)
+
+    def sheds(self, offset: int) -> bool:
+        """Tells whether a record that has just failed should become a dead letter without further attempts.
+
+        That is so while the window is full, and the record's key has had a dead letter while others have succeeded.
+        """
+        run = self._by_first.get(offset)
+        return bool(run and run.key and 0 < run.key.suspect < self._accepted and not self.room())
+
+    def progress(self) -> Progress:
+        """This is the only call that looks at every run."""
+        position, runs = self.position(), [*self._runs, _Run(self.next, self.next)]
+        between = [(a.last + 1, b.first - 1) for a, b in pairwise(runs) if a.last + 1 < b.first]
+        done, end = list[Range](), position + _MAX_AHEAD
+        for first, last in (*between, *self._ahead):
+            if first >= end:
+                break
+            if done and done[-1][1] + 1 == first:
+                first = done.pop()[0]
+            done.append((first, min(last, end - 1)))
+        return Progress(position, tuple(done))
+
+    def wary(self) -> bool:
+        """Tells whether any of the last ten first attempts has failed. Reading should then go on ahead."""
+        return self._wary > 0
+
+    def braked(self) -> bool:
+        """Tells whether so many first attempts have failed in a row that only one attempt a second should start."""
+        return self._failed >= _BRAKE_AFTER
+
+    def unbrake(self) -> None:
+        self._failed = 0

@@ -1,0 +1,122 @@
+"""Starts the workers of a job. They call its handler for each record of a consumer, and commit what is done."""
+
+from __future__ import annotations
+
+import math
+from concurrent.futures import FIRST_COMPLETED, Future, wait
+from functools import partial
+from typing import Any
+from uuid import uuid4
+
+from .._limits import Limits
+from .._reader import start_text
+from .._runtime.logs import logger
+from .._runtime.threads import Pool, settle, start_thread
+from .._server import Error, path
+from .claim import Claims
+from .dead_letters import check_dead_letter_topic
+from .handlers import check_handler
+from .job import TICK, Job
+from .pool import Dispatcher
+from .serial import Serial
+
+
+def run(job: Job) -> None:
+    """Works until the job is stopped, has done all of a closed topic, or something fails for good."""
+    job.options.check(job.topic, job.transactional)
+    check_handler(job.handler, has_loop=job.on_loop is not None)
+    try:
+        _run(job)
+    finally:
+        job.halted = True  # ends the retries of requests that Ctrl-C has left behind
+
+
+def _run(job: Job) -> None:
+    options = job.options
+    if not job.wait(preparing := job.start(partial(_prepare, job))):
+        return
+    try:
+        claim = preparing.result()
+    except Error as error:
+        if error.retryable:  # then it was stopped while it waited for the server
+            return
+        raise
+    name = options.member or uuid4().hex
+    if options.concurrency > 1:
+        return _work_concurrently(job, f"{name}-0", claim)
+    if options.workers == 1:
+        return _work(job, f"{name}-0", claim)
+    pool = Pool("oncelog-worker", options.workers)
+    try:
+        names = [f"{name}-{n}" for n in range(options.workers)]
+        running = [pool.submit(partial(job.context.copy().run, _work, job, one, claim)) for one in names]
+        pool.stand_in()
+        _wait_for_first(running)
+    finally:
+        job.halted = True
+        pool.wait()
+    for worker in running:
+        worker.result()
+
+
+def _wait_for_first(workers: list[Future[None]]) -> None:
+    """Wakes now and then. A main thread that sleeps can miss a signal, whose handler would then never set `stop`."""
+    while not wait(workers, TICK, FIRST_COMPLETED).done:
+        pass
+
+
+def _prepare(job: Job) -> dict[str, Any]:
+    """Asks the server what it can do. Returns what all claims have in common."""
+    options = job.options
+    claim: dict[str, Any] = {"from": start_text(options.start), "ttlMs": round(options.lease * 1000)}
+    if options.raw or options.dead_letter_topic:
+        claim["values"] = "both"
+    if options.dead_letter_topic is not None:
+        check_dead_letter_topic(job.server, options.dead_letter_topic, job.stopped)
+    limits = Limits.ask(job.server, math.inf, job.stopped)
+    # A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
+    # Every server with the capability "release" accepts it.
+    if limits.closes_topics or "release" in limits.capabilities:
+        claim["untilClosed"] = True
+    if limits.max_done_ranges:  # both came with 0.8
+        job.max_ranges, job.takes_several_letters = limits.max_done_ranges, True
+    job.takes_positions = "positions" in limits.capabilities
+    job.takes_release = "release" in limits.capabilities
+    job.takes_within = "commit-within" in limits.capabilities
+    job.is_serial_on_gateway = limits.is_gateway and options.concurrency == 1
+    if options.concurrency > 1:
+        limits.require("done", "concurrency", since="0.7")
+    if options.workers > 1:
+        _warn_of_idle_workers(job)
+    return claim
+
+
+def _warn_of_idle_workers(job: Job) -> None:
+    count = job.server.call("GET", path("topics", job.topic), "partitions", math.inf, job.stopped)["partitions"]
+    if job.options.workers <= count:
+        return
+    advice = "to handle several records of a partition at once, use concurrency instead of workers"
+    if job.transactional:
+        advice = "transform handles one record of a partition at a time, and concurrency is only for work"
+    has = f"{count} partition" if count == 1 else f"{count} partitions"
+    message = "%s has %s, so only %d of the %d workers can have work; %s"
+    logger.warning(message, job.topic, has, count, job.options.workers, advice)
+
+
+def _work(job: Job, name: str, claim: dict[str, Any]) -> None:
+    with Claims(job, name, claim) as claims:
+        Serial(job, claims).run()
+
+
+def _work_concurrently(job: Job, name: str, claim: dict[str, Any]) -> None:
+    """The dispatcher has a thread of its own, where Ctrl-C cannot interrupt it halfway through a decision."""
+    ended: Future[None] = Future()
+    with Claims(job, name, claim) as claims:
+        if not start_thread("oncelog-worker", partial(settle, ended, Dispatcher(job, claims).run)):
+            raise RuntimeError("concurrency needs threads, but Python cannot start one")
+        try:
+            _wait_for_first([ended])
+        finally:
+            job.halted = True
+            wait([ended])
+    ended.result()
