@@ -9,23 +9,26 @@ import (
 
 // This file stops a producer permanently after a failure, and reports that to its callers and in the log.
 
-// stop fails all buffered records and all later writes. cause must be an *Error. The stop is logged by the first sender
-// that has completed its futures, because the log may be waiting for one of them.
-func (p *Producer) stop(cause error) { p.cancel(cause) }
+// stop fails all buffered records and all later writes. cause must be an *Error. The caller must hold no lock.
+func (p *Producer) stop(cause error) {
+	p.cancel(cause)
+	p.warnOnceIfStopped()
+}
 
 // warnOnceIfStopped logs that a failure has stopped the producer. Otherwise a service that ignores the results of Send
 // would run on and store nothing, without a word in its log.
 //
+// Every call returns only after the line has been logged, because a program may exit as soon as it gets the error.
+// Package boundedlog limits that wait.
+//
 // The caller must hold no lock, because the log's handler may send its lines with this producer.
 func (p *Producer) warnOnceIfStopped() {
-	if cause := p.errIfStopped(); cause != nil && cause.Code != CodeClosed {
-		p.warnOnceOfStop(*cause)
+	cause := p.errIfStopped()
+	if cause == nil || cause.Code == CodeClosed {
+		return
 	}
-}
-
-// warnOnceOfStop logs the stop and closes p.stopLogged, unless another call has begun to do that.
-func (p *Producer) warnOnceOfStop(cause Error) {
 	if p.hasBegunStopLog.Swap(true) {
+		<-p.stopLogged
 		return
 	}
 	defer close(p.stopLogged)
@@ -36,7 +39,7 @@ func (p *Producer) warnOnceOfStop(cause Error) {
 		log = log.With(slog.String("name", p.cfg.name))
 	}
 	log.Warn("oncelog: the producer has stopped, and all later writes fail; fix the cause, and create a new producer",
-		slog.Any("error", &cause))
+		slog.Any("error", cause))
 }
 
 // errIfStopped returns the reason why the producer no longer accepts records, or nil if it still does. The error

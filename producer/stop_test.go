@@ -64,6 +64,64 @@ func TestProducerWarnsOnceThatItHasStopped(t *testing.T) {
 	}
 }
 
+// A program may exit as soon as it has the error, whichever of the producer's goroutines has met the failure.
+func TestStopIsLoggedBeforeTheProgramGetsItsError(t *testing.T) {
+	t.Parallel()
+	refuse := func(op string) func(request) fault {
+		return func(r request) fault {
+			switch {
+			case r.Op == op && r.Partition == 0:
+				return fault{code: producer.CodeUnauthenticated}
+			case r.Op == "append":
+				return fault{delay: time.Second}
+			}
+			return fault{}
+		}
+	}
+
+	for name, c := range map[string]struct {
+		refusedOp string
+		awaited   int // the partition whose record the program waits for
+		delivery  producer.Delivery
+	}{
+		"refused batch":                      {"append", 0, producer.ExactlyOnce},
+		"refused batch without a sequence":   {"append", 0, producer.AtLeastOnce},
+		"refused batch of another partition": {"append", 1, producer.ExactlyOnce},
+		"refused producer ID":                {"allocate", 0, producer.ExactlyOnce},
+	} {
+		for _, call := range []string{"Wait", "Flush"} {
+			t.Run(name+"/"+call, func(t *testing.T) {
+				inWorld(t, func(t *testing.T, w *world) {
+					log := &logtest.Log{Delay: 20 * time.Millisecond}
+					logger := slog.New(warningsOnlyHandler{slog.NewTextHandler(log, nil)})
+					p := w.producer(producer.WithLogger(logger), producer.WithDelivery(c.delivery))
+					defer time.Sleep(time.Minute) // for the delayed request
+					defer func() { _ = p.Close(t.Context()) }()
+
+					w.setFaults(refuse(c.refusedOp))
+					futures := []producer.Future{p.Send(t.Context(), recTo(0, "a")), p.Send(t.Context(), recTo(1, "b"))}
+
+					var err error
+					if call == "Wait" {
+						_, err = futures[c.awaited].Wait(t.Context())
+					} else {
+						err = p.Flush(t.Context())
+					}
+					if isLogged := log.Contains(stoppedWarning); err == nil || !isLogged {
+						t.Errorf("%s = %v, and the stop is logged: %t; want an error after the line", call, err, isLogged)
+					}
+				})
+			})
+		}
+	}
+}
+
+// A warningsOnlyHandler drops the error about each failed batch. Writing that to a slow log would delay the batch's
+// result, and hide that it does not wait for the warning.
+type warningsOnlyHandler struct{ slog.Handler }
+
+func (warningsOnlyHandler) Enabled(_ context.Context, l slog.Level) bool { return l == slog.LevelWarn }
+
 func TestClosedProducerDoesNotWarnThatItHasStopped(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log := logtest.Capture(t)

@@ -11,17 +11,6 @@ import (
 	"github.com/oncelog/oncelog/producer/internal/logtest"
 )
 
-// A slowLog takes some time for each line.
-type slowLog struct {
-	logtest.Log
-	delay time.Duration
-}
-
-func (l *slowLog) Write(line []byte) (int, error) {
-	time.Sleep(l.delay)
-	return l.Log.Write(line)
-}
-
 func TestCallerWaitsOnlyBrieflyForItsLine(t *testing.T) {
 	t.Parallel()
 	for delay, wantWait := range map[time.Duration]time.Duration{
@@ -29,7 +18,7 @@ func TestCallerWaitsOnlyBrieflyForItsLine(t *testing.T) {
 		time.Minute:           250 * time.Millisecond,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			output := &slowLog{delay: delay}
+			output := &logtest.Log{Delay: delay}
 			log := new(boundedlog.Writer).Logger(slog.New(slog.NewTextHandler(output, nil)))
 
 			began := time.Now()
@@ -54,8 +43,8 @@ func TestFlushWaitsForAllEarlierLines(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var writer boundedlog.Writer
-			writer.Logger(slog.New(slog.NewTextHandler(&slowLog{delay: delay}, nil))).Warn("slow")
-			writer.Logger(slog.New(slog.NewTextHandler(&slowLog{}, nil))).Warn("quick")
+			writer.Logger(slog.New(slog.NewTextHandler(&logtest.Log{Delay: delay}, nil))).Warn("slow")
+			writer.Logger(slog.New(slog.NewTextHandler(&logtest.Log{}, nil))).Warn("quick")
 
 			began := time.Now()
 			writer.Flush()

@@ -8,10 +8,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // A Log collects lines in the format of [slog.TextHandler].
 type Log struct {
+	// Delay is how long each line takes.
+	Delay time.Duration
+
 	tb    testing.TB
 	mu    sync.Mutex
 	lines []string
@@ -35,6 +39,8 @@ func Capture(tb testing.TB) *Log {
 
 // Write adds one line.
 func (l *Log) Write(line []byte) (int, error) {
+	time.Sleep(l.Delay)
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, string(line))
