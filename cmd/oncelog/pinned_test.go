@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -144,6 +145,9 @@ func (rig *pinnedRig) Commit(ctx context.Context, u store.Unit) ([]store.Ack, er
 	return rig.Store.Commit(ctx, u)
 }
 
+// parserMessage matches the part of an error that the JSON parser has worded, which may change with the version of Go.
+var parserMessage = regexp.MustCompile(`(not valid JSON: )[^;\n]+`)
+
 // send sends a body to a new topic, and describes the outcome and the records.
 func (rig *pinnedRig) send(route pinnedRoute, body pinnedBody) string {
 	rig.do(http.MethodPut, "/topics/t", pinnedBody{typeJSON, `{"partitions":8}`})
@@ -178,7 +182,7 @@ func (rig *pinnedRig) send(route pinnedRoute, body pinnedBody) string {
 	if route.flags == "--key-from body:/c" {
 		slices.Sort(lines)
 	}
-	return out + "\n" + strings.Join(lines, "")
+	return parserMessage.ReplaceAllString(out, "$1…") + "\n" + strings.Join(lines, "")
 }
 
 // do sends a request. For a POST, it returns a description of the response. Any other request must succeed.
@@ -206,7 +210,8 @@ func (rig *pinnedRig) do(method, path string, body pinnedBody) string {
 
 	var a struct{ Count, Duplicates, WithoutKey json.RawMessage }
 	must(rig.t, json.Unmarshal(w.Body.Bytes(), &a))
-	return fmt.Sprintf("count=%s duplicates=%s withoutKey=%s", a.Count, a.Duplicates, a.WithoutKey)
+	return fmt.Sprintf("count=%s duplicates=%s withoutKey=%s",
+		[]byte(a.Count), []byte(a.Duplicates), []byte(a.WithoutKey))
 }
 
 // produce runs the command, and returns its exit code and its error. The input is a file, so that its batches are the

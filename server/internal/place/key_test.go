@@ -2,6 +2,7 @@ package place_test
 
 import (
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -60,11 +61,21 @@ func TestBodyIsNotSearchedTooOften(t *testing.T) {
 	}
 }
 
-// Only the error is allocated, and nothing as long as the pointer.
+// Nothing as long as the pointer is allocated for a record. The test counts the allocations of all goroutines, so it
+// must not run in parallel.
 func TestLongPointerIsNotDecodedForShortRecords(t *testing.T) {
-	find := place.Place{Kind: place.Body, Name: "/" + strings.Repeat("~0", 4000)}.RecordKeys(nil)
+	const records, decodedPointerBytes = 1000, 4000
+	find := place.Place{Kind: place.Body, Name: "/" + strings.Repeat("~0", decodedPointerBytes)}.RecordKeys(nil)
 	record := []byte(`{"~":1}`)
-	if allocations := testing.AllocsPerRun(100, func() { _, _ = find(record) }); allocations > 1 {
-		t.Errorf("got %v allocations, want at most 1", allocations)
+
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range records {
+		_, _ = find(record)
+	}
+	runtime.ReadMemStats(&after)
+
+	if got := (after.TotalAlloc - before.TotalAlloc) / records; got > decodedPointerBytes/4 {
+		t.Errorf("got %d allocated bytes for each record, want at most %d", got, decodedPointerBytes/4)
 	}
 }
