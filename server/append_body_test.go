@@ -29,7 +29,7 @@ func TestJSONBodiesFromTextFiles(t *testing.T) {
 	}
 
 	e.do("POST", p+"/batches", "// exported\n", contentTypeNDJSON).wantStatus(400).
-		wantBodyContains("line 1: is not valid JSON: invalid character '/'")
+		wantBodyContains("line 1: is not valid JSON: ", "'/'")
 	e.wantValues(p, "1", "2")
 }
 

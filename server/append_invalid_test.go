@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 
@@ -564,7 +565,7 @@ func TestHelpfulDetails(t *testing.T) {
 	for body, want := range map[string]string{
 		"{\"value\":1}\n{\"valu\":2}\n": `line 2: unknown member "valu"; did you mean "value"?`,
 		"{\"value\":1}\n\n2":            "line 3: must be an object",
-		"{\"value\":1}\n{\"value\":2":   "line 2: is not valid JSON: unexpected EOF",
+		"{\"value\":1}\n{\"value\":2":   "line 2: is not valid JSON: " + io.ErrUnexpectedEOF.Error(),
 		"{\"value\":1,\"key\":5}":       "line 1, key: must be a string",
 	} {
 		got := e.do("POST", p+"/batches", body, "Content-Type: application/x-ndjson").wantProblem(malformed)

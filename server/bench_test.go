@@ -153,8 +153,8 @@ func TestAppendAllocations(t *testing.T) {
 		}
 
 		t.Logf("%s: %.0f allocations", name, got)
-		if got > limits[name] {
-			t.Errorf("%s: got %.0f allocations, want at most %.0f", name, got, limits[name])
+		if limit := allocationLimit(limits[name]); got > limit {
+			t.Errorf("%s: got %.0f allocations, want at most %.0f", name, got, limit)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -59,11 +60,15 @@ func TestPayloadsOfAnySizeAreWrittenWithoutCopy(t *testing.T) {
 	}
 
 	b := bytes.Repeat([]byte{1}, 200_000)
-	if n := testing.AllocsPerRun(5, func() {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range 6 {
 		want = append(want, b)
 		_, _ = j.Write(append(j.Begin(), b...))
-	}); n > 1 { // the test's own append
-		t.Errorf("got %v allocations per write, want at most 1", n)
+	}
+	runtime.ReadMemStats(&after)
+	if n := after.TotalAlloc - before.TotalAlloc; n >= uint64(len(b)) {
+		t.Errorf("six writes allocated %d bytes, want less than the %d of one payload", n, len(b))
 	}
 
 	j.Close()

@@ -137,8 +137,10 @@ func TestVeryManyCertificates(t *testing.T) {
 			_, err = conn.Read(make([]byte, 1))
 			conn.Close()
 		}
-		if err == nil || strings.Contains(err.Error(), "bad certificate") != answered {
-			t.Errorf("%d certificates: got %v, want an error (\"bad certificate\": %t)", certificates, err, answered)
+
+		const badCertificate = tls.AlertError(42)
+		if err == nil || strings.Contains(err.Error(), badCertificate.Error()) != answered {
+			t.Errorf("%d certificates: got %v, want an error (%q: %t)", certificates, err, badCertificate, answered)
 		}
 	}
 }

@@ -73,16 +73,23 @@ func TestBodyIsReadOnceForAllParts(t *testing.T) {
 		"multipart/form-data; boundary=x":   strings.Repeat(part("x"), 500) + part("a") + part("b") + part("c") + "--x--\r\n",
 	} {
 		places := []place.Place{{Kind: place.Body, Name: "/a"}, {Kind: place.Body, Name: "/b"}, {Kind: place.Body, Name: "/c"}}
-		cost := func(parts int) float64 {
+		cost := func(t *testing.T, parts int) float64 {
+			t.Helper()
 			return testing.AllocsPerRun(2, func() {
 				if _, err := keyOf(places[:parts], http.Header{"Content-Type": {media}}, []byte(body)); err != nil {
-					t.Fatalf("%s: got the error %v, want a key", media, err)
+					t.Fatalf("got the error %v, want a key", err)
 				}
 			})
 		}
-		if one, three := cost(1), cost(3); one < 500 || three > 1.5*one {
-			t.Errorf("%s: got %v allocations for one part and %v for three, want at least 500 and at most 50%% more",
-				media, one, three)
-		}
+
+		t.Run(media, func(t *testing.T) {
+			one, three := cost(t, 1), cost(t, 3)
+			if one < 500 {
+				t.Skipf("this version of Go decodes 500 names with %v allocations, so they do not count the passes", one)
+			}
+			if three > 1.5*one {
+				t.Errorf("got %v allocations for one part and %v for three, want at most 50%% more", one, three)
+			}
+		})
 	}
 }

@@ -301,7 +301,8 @@ func TestNoErrorShowsASAS(t *testing.T) {
 		"EOF":                        {"2999-01-02", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
 		"refused the credentials":    {"2999-01-02", azureError(403, "AuthenticationFailed", secret)},
 		"was valid until " + expired: {expired, azureError(403, "AuthenticationFailed", secret)},
-		"malformed HTTP": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
+		// The error quotes the line that is no status line.
+		"/logs/": {"2999-01-02", func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.ReadAll(r.Body) // or the client may fail while it still sends
 			conn, _, _ := http.NewResponseController(w).Hijack()
 			defer conn.Close()

@@ -70,9 +70,9 @@ func TestBadValuesNameTheirCause(t *testing.T) {
 		{"[1,,2]", "element 2 of the array, in line 1, is not valid JSON", 1},
 		{"{},\n{}", "line 1 has a comma outside of an array", 1},
 		{"1,2\n", "line 1 is not valid JSON", 0},
-		{"{\"a\":", "line 1 is not valid JSON: at /a: unexpected EOF", 0},
-		{"{\"a\":\"b}\n{}", `invalid character '\n' in string`, 0},
-		{"{\"a\":1\n" + strings.Repeat("{}\n", 100_000), "line 1 is not valid JSON: invalid character '{'", 0},
+		{"{\"a\":", "line 1 is not valid JSON: at /a: " + io.ErrUnexpectedEOF.Error(), 0},
+		{"{\"a\":\"b}\n{}", `'\n'`, 0},
+		{"{\"a\":1\n" + strings.Repeat("{}\n", 100_000), "line 1 is not valid JSON: ", 0},
 		{`[1,"` + strings.Repeat("x", 99) + `"]`, "element 2 of the array, in line 1, has 101 bytes, at most 100", 1},
 		{`"` + strings.Repeat("x", 300_000), "line 1 has more than", 0},
 	} {
