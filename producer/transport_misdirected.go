@@ -17,6 +17,10 @@ type misdirectionTracker struct {
 // prepare makes req the last request on its connection, if that connection may be a refused one. Closing the idle
 // connections is not enough: an HTTP/2 connection with a long poll is never idle, and the client does not close those
 // of a program's own transport.
+//
+// Go 1.28 gives such a request a connection of its own, so a busy HTTP/2 connection stays in use, and further requests
+// are refused and retried. The client leaves that connection when its requests in flight have ended. To leave it sooner,
+// the client would have to replace the whole transport, which may be the program's.
 func (m *misdirectionTracker) prepare(req *http.Request) { req.Close = m.isMisdirected.Load() }
 
 // noteResponse takes the status of req's response. The body of a 421 must be closed by then, so that its connection

@@ -46,6 +46,56 @@ func startMisdirectingProxy(t *testing.T, http2 bool) *misdirectingProxy {
 	return p
 }
 
+// startPoll starts a request that keeps an HTTP/2 connection busy. The function that it returns ends the request, and
+// checks that it was not cut off.
+func (p *misdirectingProxy) startPoll(t *testing.T, c *producer.Client) (end func()) {
+	t.Helper()
+	polled := make(chan error, 1)
+	go func() { _, err := c.Version(t.Context()); polled <- err }()
+	<-p.polling
+
+	return func() { close(p.endPoll); noError(t, <-polled) }
+}
+
+// wantNewConnection checks that the client soon moves to a connection that is not refused, and stays there.
+func (p *misdirectingProxy) wantNewConnection(t *testing.T, c *producer.Client, maxRefusals int) {
+	t.Helper()
+	before, refusals := p.connections.Load(), 0
+	for range 20 {
+		if _, err := c.AllocateProducer(t.Context()); err != nil {
+			refusals++
+		}
+	}
+
+	if opened := p.connections.Load() - before; refusals < 1 || refusals > maxRefusals || opened > 3 {
+		t.Errorf("20 requests got %d refusals and opened %d connections, want 1 to %d, and at most 3",
+			refusals, opened, maxRefusals)
+	}
+}
+
+func (p *misdirectingProxy) newClient(t *testing.T, programsTransport bool) *producer.Client {
+	t.Helper()
+	if programsTransport {
+		return newClient(t, p.URL, producer.WithHTTPClient(p.Client()))
+	}
+	return newClient(t, p.URL, producer.WithTLSConfig(p.Client().Transport.(*http.Transport).TLSClientConfig))
+}
+
+// closingRequestSharesABusyConnection reports whether net/http sends a request with Close over a busy HTTP/2 connection,
+// which it then stops using. Go 1.28 opens another connection for that request.
+func closingRequestSharesABusyConnection(t *testing.T) bool {
+	t.Helper()
+	proxy := startMisdirectingProxy(t, true)
+	defer proxy.startPoll(t, proxy.newClient(t, true))()
+
+	req := must[*http.Request](t)(http.NewRequestWithContext(t.Context(), http.MethodGet, proxy.URL, nil))
+	req.Close = true
+	resp, err := proxy.Client().Do(req)
+	noError(t, err)
+	noError(t, resp.Body.Close())
+	return proxy.connections.Load() == 1
+}
+
 func TestClientLeavesAConnectionAfterA421(t *testing.T) {
 	for name, tt := range map[string]struct {
 		http2, programsTransport bool
@@ -57,34 +107,32 @@ func TestClientLeavesAConnectionAfterA421(t *testing.T) {
 		"HTTP/2 with a program's transport":   {true, true, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			proxy := startMisdirectingProxy(t, tt.http2)
-			option := producer.WithTLSConfig(proxy.Client().Transport.(*http.Transport).TLSClientConfig)
-			if tt.programsTransport {
-				option = producer.WithHTTPClient(proxy.Client())
+			if tt.http2 && !closingRequestSharesABusyConnection(t) {
+				t.Skip("with this version of Go, a request cannot take a busy HTTP/2 connection out of use")
 			}
-			ctx, c := t.Context(), newClient(t, proxy.URL, option)
+			proxy := startMisdirectingProxy(t, tt.http2)
+			c := proxy.newClient(t, tt.programsTransport)
+			defer proxy.startPoll(t, c)()
 
-			// The poll keeps an HTTP/2 connection busy, and must not be cut off.
-			polled := make(chan error, 1)
-			go func() { _, err := c.Version(ctx); polled <- err }()
-			<-proxy.polling
-			defer func() { close(proxy.endPoll); noError(t, <-polled) }()
-
-			must[openapi.ProducerID](t)(c.AllocateProducer(ctx))
+			must[openapi.ProducerID](t)(c.AllocateProducer(t.Context()))
 			proxy.lastRefused.Store(proxy.connections.Load())
 
-			refusals := 0
-			for range 20 {
-				if _, err := c.AllocateProducer(ctx); err != nil {
-					refusals++
-				}
-			}
+			proxy.wantNewConnection(t, c, tt.maxRefusals)
+		})
+	}
+}
 
-			opened := proxy.connections.Load() - proxy.lastRefused.Load()
-			if refusals < 1 || refusals > tt.maxRefusals || opened > 3 {
-				t.Errorf("20 requests got %d refusals and opened %d connections, want 1 to %d, and at most 3",
-					refusals, opened, tt.maxRefusals)
-			}
+// With any version of Go, the client leaves a refused HTTP/2 connection when that is no longer busy.
+func TestClientLeavesAnIdleConnectionAfterA421(t *testing.T) {
+	for name, programsTransport := range map[string]bool{"the client's transport": false, "a program's transport": true} {
+		t.Run(name, func(t *testing.T) {
+			proxy := startMisdirectingProxy(t, true)
+			c := proxy.newClient(t, programsTransport)
+
+			must[openapi.ProducerID](t)(c.AllocateProducer(t.Context()))
+			proxy.lastRefused.Store(proxy.connections.Load())
+
+			proxy.wantNewConnection(t, c, 2)
 		})
 	}
 }
