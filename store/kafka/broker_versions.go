@@ -26,14 +26,14 @@ func (s *Store) checkBrokerVersions(ctx context.Context) error {
 			continue
 		}
 		if !slices.ContainsFunc(resp.FinalizedFeatures, isNewTransactionProtocol) {
-			return store.Errorf(store.CodeUnsupported, "oncelog needs Kafka 4.1 or later, with its new transactions; "+
+			return store.Errorf(store.CodeUnsupported, "oncelog needs Kafka 4.1.1 or later, with its new transactions; "+
 				"after an update from an older version, "+
 				"run kafka-features.sh upgrade --release-version with the version of the brokers")
 		}
 
 		broker := slog.Int("broker", int(v.NodeID))
 		if slices.ContainsFunc(resp.ApiKeys, isProduceWithoutTopicID) {
-			s.log.WarnContext(ctx, "Kafka 4.0 is not safe, so upgrade to 4.1 or 4.2: "+
+			s.log.WarnContext(ctx, "Kafka 4.0 is not safe, so upgrade to 4.2, or at least to 4.1.1: "+
 				"after a topic is recreated through another gateway, a named producer's retry can be stored twice, "+
 				"and on 4.0.0, an aborted transaction can block a consumer and its output partition permanently (KAFKA-19367)",
 				broker)
