@@ -1,5 +1,5 @@
-# A writer and a standby with a second copy in MinIO, all on one machine: to try a takeover, not
-# to survive the machine. It needs Docker Compose 2.23.1 or newer. From the top of the repository:
+# A writer and a standby with a second copy in an object store, all on one machine: to try a takeover,
+# not to survive the machine. It needs Docker Compose 2.23.1 or newer. From the top of the repository:
 #   docker compose -f docs/deploy/compose-bucket.yaml up
 # The servers answer on the ports 8080 and 8081 of this machine, and /readyz succeeds on the writer.
 # Kill that one, and the other takes over after 20 seconds. Only this machine can reach them, which
@@ -9,7 +9,7 @@ x-oncelog: &oncelog
   command: [serve, --insecure, --allow-host, localhost]
   environment:
     ONCELOG_BUCKET: s3://oncelog/demo
-    ONCELOG_BUCKET_ENDPOINT: http://minio:9000
+    ONCELOG_BUCKET_ENDPOINT: http://s3:7070
     AWS_ACCESS_KEY_ID: &user oncelog
     AWS_SECRET_ACCESS_KEY: &password only-for-trying
     ONCELOG_SECRET_KEY_FILE: /secret.key
@@ -21,20 +21,20 @@ x-oncelog: &oncelog
   depends_on: {init: {condition: service_completed_successfully}}
 
 services:
-  minio:
-    image: quay.io/minio/minio:RELEASE.2025-01-20T14-49-07Z
+  s3:
+    image: docker.io/versity/versitygw:v1.8.0 # Versity S3 Gateway
     # A folder in its data directory is a bucket.
-    entrypoint: [sh, -c, "mkdir -p /data/oncelog && exec minio server /data"]
-    environment: {MINIO_ROOT_USER: *user, MINIO_ROOT_PASSWORD: *password, MINIO_UPDATE: "off"}
-    healthcheck: {test: [CMD, mc, ready, local], interval: 2s, retries: 30}
-    volumes: [minio:/data]
+    entrypoint: [sh, -c, "mkdir -p /data/oncelog && exec versitygw --quiet --keep-alive posix /data"]
+    environment: {ROOT_ACCESS_KEY: *user, ROOT_SECRET_KEY: *password, VGW_PORT: ":7070", VGW_HEALTH: /health}
+    healthcheck: {test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:7070/health"], interval: 2s, retries: 30}
+    volumes: [s3:/data]
 
   init:
     <<: *oncelog
     build: {context: ../.., dockerfile: docs/deploy/Containerfile}
     command: [bucket, init, --if-not-exists, "s3://oncelog/demo"]
     restart: "no"
-    depends_on: {minio: {condition: service_healthy}}
+    depends_on: {s3: {condition: service_healthy}}
 
   oncelog-1: {<<: *oncelog, hostname: oncelog-1, ports: ["127.0.0.1:8080:8080"], volumes: ["oncelog-1:/data"]}
   oncelog-2: {<<: *oncelog, hostname: oncelog-2, ports: ["127.0.0.1:8081:8080"], volumes: ["oncelog-2:/data"]}
@@ -43,4 +43,4 @@ services:
 configs:
   secret-key: {content: only-for-trying-only-for-trying-only-for-trying}
 
-volumes: {minio: , oncelog-1: , oncelog-2: }
+volumes: {s3: , oncelog-1: , oncelog-2: }

@@ -274,6 +274,64 @@ func TestDeployedWriterAndStandby(t *testing.T) {
 		d.args = strings.Fields(strings.Replace(strings.Join(d.args, " "), "s3://oncelog", mockBucket, 1))
 	}
 
+	checkTakeover(t, step, writer, standby)
+}
+
+// The same holds with the object store that compose-bucket.yaml names.
+func TestDeployedObjectStore(t *testing.T) {
+	t.Parallel()
+	folder := os.Getenv("ONCELOG_TEST_VERSITYGW")
+	if folder == "" {
+		t.Skip("this needs Versity S3 Gateway: run bash .ci/run compose-bucket")
+	}
+
+	endpoint := startComposedObjectStore(t, folder)
+	service := func(name string) *deployment {
+		return fromCompose(t, "compose-bucket.yaml", name).point("ONCELOG_BUCKET_ENDPOINT", endpoint)
+	}
+
+	checkTakeover(t, service("init"), service("oncelog-1"), service("oncelog-2"))
+}
+
+// startComposedObjectStore runs the object store of compose-bucket.yaml, whose program is in folder, on another port. It
+// returns the store's URL once the file's health check has passed.
+func startComposedObjectStore(t *testing.T, folder string) string {
+	t.Helper()
+	var compose struct {
+		Services map[string]struct {
+			Entrypoint  []string
+			Environment map[string]string
+			Healthcheck struct{ Test []string }
+		}
+	}
+	must(t, yaml.Load([]byte(deployFile(t, "compose-bucket.yaml")), &compose))
+	store := compose.Services["s3"]
+
+	port := store.Environment["VGW_PORT"]
+	if got, want := compose.Services["init"].Environment["ONCELOG_BUCKET_ENDPOINT"], "http://s3"+port; got != want {
+		t.Fatalf("the servers use the endpoint %s, want %s", got, want)
+	}
+
+	address := reserveAddress(t)
+	store.Environment["VGW_PORT"] = address
+	store.Environment["PATH"] = folder + ":" + os.Getenv("PATH")
+	script := strings.ReplaceAll(store.Entrypoint[2], "/data", t.TempDir())
+	cmd := exec.CommandContext(t.Context(), store.Entrypoint[0], store.Entrypoint[1], script)
+	for name, value := range store.Environment {
+		cmd.Env = append(cmd.Env, name+"="+value)
+	}
+	cmd.Stderr = t.Output()
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() }) // the end of the test's context has killed it
+
+	healthURL := store.Healthcheck.Test[len(store.Healthcheck.Test)-1]
+	awaitResponse(t, strings.Replace(healthURL, "127.0.0.1"+port, address, 1), "200 ")
+	return "http://" + address
+}
+
+// checkTakeover runs the step that initialises the bucket, and then lets the standby replace the killed writer.
+func checkTakeover(t *testing.T, step, writer, standby *deployment) {
+	t.Helper()
 	must(t, step.command(step.args...).Run())
 	kill := writer.start()
 	writer.client().oncelog("topic", "create", "payments")
