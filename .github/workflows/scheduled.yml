@@ -1,0 +1,35 @@
+# Runs .ci/scheduled, which finds the faults that appear without a commit. GitHub tells whoever last changed the
+# schedule of a failure, and switches the schedule of a public repository off after 60 days without activity.
+name: Scheduled
+
+on:
+  schedule:
+    - cron: "17 4 * * 3"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  run:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0 # some tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          cache: false # Go would reuse the results of tests, because the code has not changed
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 20
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: bash .ci/scheduled 30s
+      - name: Print the inputs that the fuzz targets have failed with
+        if: failure()
+        run: git ls-files --others -z -- '*/testdata/fuzz/*' | xargs -0 -r tail -v -n +1
