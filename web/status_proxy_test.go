@@ -55,3 +55,32 @@ func TestDocsWorkWithAPasswordInTheirAddress(t *testing.T) {
 	response := p.tryOut("allocateProducer")
 	response.check(t, "allocateProducer")
 }
+
+func TestStatusPageAdvisesAReloadAfterAProxysSignInHasExpired(t *testing.T) {
+	testrun.Long(t)
+	for name, refuse := range map[string]http.Handler{
+		"redirect": http.RedirectHandler("/problems", http.StatusFound), // which stands in for the sign-in page
+		"401":      statusOnly(http.StatusUnauthorized),
+		"403":      statusOnly(http.StatusForbidden),
+	} {
+		t.Run(name, func(t *testing.T) {
+			proxy := http.NewServeMux()
+			proxy.Handle("/", newAPI(t))
+			proxy.Handle("/events", refuse)
+
+			p := openBrowser(t, proxy)
+			p.expectFailure("status of " + name)
+			p.run(chromedp.Navigate(p.url + "/#/topics"))
+			p.waitFor(`document.getElementById("sentence").textContent`)
+
+			got := eval[string](p, `document.getElementById("verdict").innerText`)
+			if !strings.Contains(strings.ToLower(got), "reload the page") || strings.Contains(got, "token") {
+				t.Errorf("the page says %q, want the advice to reload it, and no word about a token", got)
+			}
+		})
+	}
+}
+
+func statusOnly(status int) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) })
+}

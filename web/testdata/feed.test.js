@@ -91,7 +91,7 @@ test("a hidden tab disconnects between polls, and streams again as soon as it is
 
 test("the feed ends after a 401, and tells an expired JWT from other tokens", async (t) => {
   globalThis.document = Object.assign(new EventTarget(), { hidden: false });
-  const stateByBody = { '{"retryable":true}': "expired", '{"retryable":false}': "unauthenticated", "<h1>401</h1>": "unauthenticated" };
+  const stateByBody = { '{"retryable":true}': "expired", '{"retryable":false}': "unauthenticated" };
   for (const [body, expected] of Object.entries(stateByBody)) {
     t.mock.method(globalThis, "fetch", async () => new Response(body, { status: 401 }));
     const states = [];
@@ -100,11 +100,23 @@ test("the feed ends after a 401, and tells an expired JWT from other tokens", as
   }
 });
 
+test("the feed ends after a proxy's refusal, and does not blame the token", async (t) => {
+  globalThis.document = Object.assign(new EventTarget(), { hidden: false });
+  for (const status of [401, 403]) {
+    for (const body of ["", "<h1>Sign in</h1>", "null", '{"code":"unauthenticated"}']) {
+      t.mock.method(globalThis, "fetch", async () => new Response(body, { status }));
+      const states = [];
+      await follow((_, state) => states.push(state));
+      assert.deepEqual(states, ["proxy-refused"], `${status} with the body ${body}`);
+    }
+  }
+});
+
 test("an error in the page's own code does not count as an outage", async (t) => {
   globalThis.document = Object.assign(new EventTarget(), { hidden: false });
   t.mock.method(console, "error", () => {});
   t.mock.method(globalThis, "setTimeout", (run, ms) => ms < 10_000 && setImmediate(run));
-  const responses = [new Response(sample), new Response("data: <html>\n\n"), null, new Response("", { status: 403 })];
+  const responses = [new Response(sample), new Response("data: <html>\n\n"), null, new Response('{"retryable":false}', { status: 403 })];
   t.mock.method(globalThis, "fetch", async () => responses.shift() ?? Promise.reject(new TypeError("Failed to fetch")));
   t.mock.method(globalThis, "clearTimeout", () => {});
 

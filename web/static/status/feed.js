@@ -4,7 +4,7 @@ import { credentials, serverURL } from "./api.js";
 import { ConnectionError, fetchWithIdleTimeout } from "./silence.js";
 
 /** @typedef {(kind: string, value: unknown) => void} Listener */
-/** @typedef {"polled" | "broken" | "failed" | "unauthenticated" | "expired" | "forbidden"} Outcome why a connection has ended */
+/** @typedef {"polled" | "broken" | "failed" | "unauthenticated" | "expired" | "forbidden" | "proxy-refused"} Outcome why a connection has ended */
 
 const idleTimeoutMs = 15_000; // A healthy server sends a sample every second.
 const pollIntervalMs = 10_000;
@@ -12,8 +12,8 @@ const maxBackoffMs = 5000;
 
 /**
  * Follows the server. It calls the listener with "sample" or "status" and the event, and with "state" and "live",
- * "broken", "failed", "unauthenticated", "expired" or "forbidden". It returns after any of the last three. "broken" means
- * that the server is not responding, and "failed" that a script of the page has thrown an error.
+ * "broken", "failed", "unauthenticated", "expired", "forbidden" or "proxy-refused". It returns after any of the last four.
+ * "broken" means that the server is not responding, and "failed" that a script of the page has thrown an error.
  *
  * A browser opens at most six HTTP/1.1 connections to a server, so six streams would keep a seventh tab from loading.
  * A hidden tab therefore polls: it disconnects as soon as it is up to date. Every connection resumes with
@@ -27,11 +27,11 @@ export async function follow(listener) {
 
   /** @type {(response: Response, chunks: AsyncIterable<string>) => Promise<Outcome>} */
   async function read({ ok, status }, chunks) {
-    if (status === 401) {
-      return (await isAboutExpiredJWT(chunks)) ? "expired" : "unauthenticated";
+    if (status === 401 || status === 403) {
+      return outcomeOfRefusal(status, chunks);
     }
     if (!ok) {
-      return status === 403 ? "forbidden" : "broken";
+      return "broken";
     }
     const received = new Set();
     for await (const { id, event = "sample", data } of parseEvents(chunks)) {
@@ -92,27 +92,45 @@ function parseEventData(data) {
 }
 
 /**
- * Tells whether a state of the feed means that the page needs another token.
+ * Tells whether a state of the feed means that the user must sign in, with another token or at a proxy.
  * @param {string} state
  * @returns {boolean}
  */
-export const isRefusal = (state) => state === "unauthenticated" || state === "expired" || state === "forbidden";
+export const isRefusal = (state) => ["unauthenticated", "expired", "forbidden", "proxy-refused"].includes(state);
 
 /**
- * Reads the body of a 401. The server marks it as retryable only if the token is a JWT that has expired. The page cannot
- * renew its token, so it asks for a new one instead of retrying.
+ * Reads the body of a 401 or 403. Each of the server's own errors says whether it is retryable, so any other body is from
+ * a proxy. A 401 is retryable only if the token is a JWT that has expired. The page cannot renew its token, so it asks
+ * for a new one instead of retrying.
+ * @param {number} status
  * @param {AsyncIterable<string>} chunks
- * @returns {Promise<boolean>}
+ * @returns {Promise<Outcome>}
  */
-async function isAboutExpiredJWT(chunks) {
+async function outcomeOfRefusal(status, chunks) {
+  let body = "";
+  for await (const chunk of chunks) {
+    body += chunk;
+  }
+
+  const retryable = retryableField(body);
+  if (typeof retryable !== "boolean") {
+    return "proxy-refused";
+  }
+  if (status === 403) {
+    return "forbidden";
+  }
+  return retryable ? "expired" : "unauthenticated";
+}
+
+/**
+ * @param {string} body
+ * @returns {unknown} undefined if the body is not a JSON object with that field
+ */
+function retryableField(body) {
   try {
-    let body = "";
-    for await (const chunk of chunks) {
-      body += chunk;
-    }
-    return JSON.parse(body).retryable === true;
+    return JSON.parse(body).retryable;
   } catch {
-    return false; // the response is from a proxy, or was cut off
+    return undefined;
   }
 }
 
