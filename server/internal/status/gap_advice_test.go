@@ -29,3 +29,15 @@ func TestGapAdviceNamesOnlyACommandThatWorks(t *testing.T) {
 		}
 	}
 }
+
+// Topics can be closed too, so the sentence must name what is closed.
+func TestSentenceSaysThatItIsTheGapThatIsClosed(t *testing.T) {
+	t.Parallel()
+	gap := new(store.Trouble)
+	gap.Over, gap.ExpectedSeq, gap.Producer.BaseSeq = true, 3, 5
+
+	got, _ := describeGap(gap, `Producer 0 left a gap in topic "t"`, false, traits.Traits{})
+	if want := `Producer 0 left a gap in topic "t": sequences 3 to 4. The gap is now closed.`; got != want {
+		t.Errorf("the sentence is %q, want %q", got, want)
+	}
+}
