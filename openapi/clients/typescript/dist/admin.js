@@ -41,17 +41,17 @@ export class Admin {
      */
     async closeTopic(topic) {
         const name = nameOf("topic", topic);
-        const errors = await this.#producer.settle(name);
+        const errors = await this.#producer.flushTopic(name);
         if (errors.length > 0)
             throw errors[0];
         await this.#producer.checkInputStored(name);
-        return this.#producer.ending(name, () => this.#call("POST", path("topics", name, "close"), "partitions"));
+        return this.#producer.endTopic(name, () => this.#call("POST", path("topics", name, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */
     async deleteTopic(topic) {
         const name = nameOf("topic", topic);
-        await this.#producer.settle(name);
-        await this.#producer.ending(name, () => this.#delete(path("topics", name), "unknown-topic"));
+        await this.#producer.flushTopic(name);
+        await this.#producer.endTopic(name, () => this.#delete(path("topics", name), "unknown-topic"));
     }
     /**
      * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
@@ -182,13 +182,13 @@ export class Admin {
     #call(method, url, member, body, waitMs = 0) {
         return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && stringifySettings(body), waitMs });
     }
-    async #delete(url, gone) {
+    async #delete(url, notFoundCode) {
         try {
             await this.#call("DELETE", url, null);
         }
         catch (error) {
-            const byLostAttempt = error instanceof OncelogError && error.code === gone && error.outcome === "unknown";
-            if (!byLostAttempt)
+            const wasDeletedByEarlierAttempt = error instanceof OncelogError && error.code === notFoundCode && error.outcome === "unknown";
+            if (!wasDeletedByEarlierAttempt)
                 throw error;
         }
     }

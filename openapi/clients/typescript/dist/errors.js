@@ -61,11 +61,11 @@ export function blamesProducer(thrown) {
         try {
             if (hasAnyCode(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error))
                 return true;
-            const { cause, errors: members } = Object(error);
+            const { cause, errors: wrapped } = Object(error);
             errors.add(cause);
-            if (Array.isArray(members))
-                for (const member of members)
-                    errors.add(member);
+            if (Array.isArray(wrapped))
+                for (const inner of wrapped)
+                    errors.add(inner);
         }
         catch { } // anything can be thrown, even an object whose getters throw
     }

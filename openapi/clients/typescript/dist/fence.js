@@ -11,7 +11,7 @@ const isInBrowser = () => "origin" in globalThis;
 const isResponse = (error) => error instanceof OncelogError && error.status !== 0;
 /** Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
 const isClaimRefused = (error) => isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
-export class Fence {
+export class NameFence {
     #server;
     #ids;
     #probe;

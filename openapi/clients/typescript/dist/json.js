@@ -50,9 +50,9 @@ export function copyParsed(value) {
         return value.map(copyParsed);
     const copy = { ...value }; // unlike an assignment, this keeps a member named __proto__
     for (const name in copy) {
-        const member = copy[name];
-        if (typeof member === "object" && Object.hasOwn(copy, name))
-            copy[name] = copyParsed(member);
+        const field = copy[name];
+        if (typeof field === "object" && Object.hasOwn(copy, name))
+            copy[name] = copyParsed(field);
     }
     return copy;
 }
@@ -106,18 +106,18 @@ function isPlain(value, depth) {
 /** JSON.stringify would round it to 17 digits and fill it up with zeros. From 1e21 on, it writes an exponent. */
 const isLargeInteger = (n) => Math.abs(n) > Number.MAX_SAFE_INTEGER && Math.abs(n) < 1e21;
 /** Names a part of a value that JSON.stringify would turn into null, {} or an object of indexes. */
-function lostAs(part, holder, name) {
+function lostAs(part, parent, name) {
     if (typeof part === "number")
         return Number.isFinite(part) ? undefined : String(part);
     if (typeof part === "function" || typeof part === "symbol")
-        return Array.isArray(holder) ? `a ${typeof part}` : undefined;
+        return Array.isArray(parent) ? `a ${typeof part}` : undefined;
     if (part === null)
-        return holder[name] instanceof Date ? "an invalid Date" : undefined;
+        return parent[name] instanceof Date ? "an invalid Date" : undefined;
     if (typeof part !== "object")
         return undefined;
     const kind = Object.prototype.toString.call(part).slice(8, -1);
     if (kind === "Number")
-        return lostAs(Number(part), holder, name);
+        return lostAs(Number(part), parent, name);
     if (["Object", "Array", "String", "Boolean"].includes(kind))
         return undefined;
     const opaque = Symbol.iterator in part || part instanceof Error || Object.keys(part).length === 0;

@@ -2,7 +2,7 @@
 import { formatCursor, parseCursor } from "./cursor.js";
 import { hasAnyCode, hasCode } from "./errors.js";
 import { ReaderLifetime } from "./lifetime.js";
-import { askLimits } from "./limits.js";
+import { fetchLimits } from "./limits.js";
 import { copyOptions } from "./options.js";
 import { decode } from "./record.js";
 import { throwIfAborted } from "./runtime/abort.js";
@@ -15,19 +15,19 @@ export const startText = (from = "earliest") => (typeof from === "object" ? from
 export const recordsPath = (topic, partition) => path("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
 /** Returns one answer after the other, until the reader is cancelled. */
 function pages(server, source, options, lifetime) {
-    return lifetime.run(answers(server, source, options, lifetime.signal), options.signal);
+    return lifetime.run(fetchPages(server, source, options, lifetime.signal), options.signal);
 }
-async function* answers(server, source, options, signal) {
+async function* fetchPages(server, source, options, signal) {
     const { follow = false, raw } = options;
     const search = searchQuery(options);
-    const limits = follow || search ? await askLimits(server, follow ? Infinity : server.deadline(), signal) : undefined;
+    const limits = follow || search ? await fetchLimits(server, follow ? Infinity : server.deadline(), signal) : undefined;
     if (search)
         limits?.require("search", "where and contains");
     const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
-    function read(place, waitMs) {
-        const limit = place.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
+    function read(startParameter, waitMs) {
+        const limit = startParameter.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal, isLongPoll: waitMs > 0 };
-        return server.call("GET", `${source.url}${place}&limit=${limit}&waitMs=${waitMs}${query}`, request);
+        return server.call("GET", `${source.url}${startParameter}&limit=${limit}&waitMs=${waitMs}${query}`, request);
     }
     async function checkCursor(cursor) {
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
@@ -39,14 +39,14 @@ async function* answers(server, source, options, signal) {
                 throw error; // these concern records after the cursor
         }
     }
-    async function begin(place) {
+    async function begin(startParameter) {
         if (source.expectsOnePartition)
             await checkPartitions(server, source.topic, signal);
-        return read(place, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
+        return read(startParameter, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
     }
     let page = await begin(source.first).catch(async (error) => {
-        const mayCome = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
-        if (!hasCode(error, "unknown-topic") || !mayCome)
+        const mayBeCreated = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
+        if (!hasCode(error, "unknown-topic") || !mayBeCreated)
             throw error;
         await awaitTopic(server, source.topic, signal);
         return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
@@ -127,7 +127,7 @@ export function readTopic(server, topic, given) {
             ends.set(partition, offset + 1);
         return [...bookmarks].filter(([partition, { offset }]) => offset <= (ends.get(partition) ?? 0));
     }
-    function leave(page) {
+    function finishPage(page) {
         position.start = page.cursor;
         for (const [partition] of bookmarksIn(page))
             bookmarks.delete(partition);
@@ -142,12 +142,12 @@ export function readTopic(server, topic, given) {
                 bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short
             const unread = page.records.filter(({ partition, offset }) => offset >= (bookmarks.get(partition)?.offset ?? 0));
             if (unread.length === 0)
-                leave(page);
+                finishPage(page);
             for (const record of unread) {
                 throwIfAborted(signal);
                 bookmarks.set(record.partition, { offset: record.offset + 1, pageEnd: page.cursor });
                 if (record === unread.at(-1))
-                    leave(page);
+                    finishPage(page);
                 yield decode(record.partition, record, raw);
             }
         }

@@ -81,9 +81,9 @@ export function blamesProducer(thrown: unknown): boolean {
     try {
       if (hasAnyCode(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error)) return true;
 
-      const { cause, errors: members } = Object(error);
+      const { cause, errors: wrapped } = Object(error);
       errors.add(cause);
-      if (Array.isArray(members)) for (const member of members) errors.add(member);
+      if (Array.isArray(wrapped)) for (const inner of wrapped) errors.add(inner);
     } catch {} // anything can be thrown, even an object whose getters throw
   }
   return false;

@@ -2,7 +2,7 @@
 //
 // The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
 import { OncelogError } from "./errors.js";
-import type { Identities } from "./producer/producer_id.js";
+import type { ProducerIds } from "./producer/producer_id.js";
 import { type FenceHeader, path, type Server } from "./server.js";
 
 /** After this time, the client tries again if its claim was refused, or if a browser did not let it send the header. */
@@ -19,14 +19,14 @@ const isResponse = (error: unknown): error is OncelogError => error instanceof O
 const isClaimRefused = (error: unknown): error is OncelogError =>
   isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
 
-export class Fence {
+export class NameFence {
   readonly #server: Server;
-  readonly #ids: Identities;
+  readonly #ids: ProducerIds;
   #probe: { isAllowed: Promise<boolean>; validUntil: number } | undefined;
   #claimsPausedUntil = 0;
   #hasWarned = false;
 
-  constructor(server: Server, ids: Identities) {
+  constructor(server: Server, ids: ProducerIds) {
     this.#server = server;
     this.#ids = ids;
   }

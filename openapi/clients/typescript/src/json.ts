@@ -52,8 +52,8 @@ export function copyParsed(value: unknown): unknown {
 
   const copy: Record<string, unknown> = { ...value }; // unlike an assignment, this keeps a member named __proto__
   for (const name in copy) {
-    const member = copy[name];
-    if (typeof member === "object" && Object.hasOwn(copy, name)) copy[name] = copyParsed(member);
+    const field = copy[name];
+    if (typeof field === "object" && Object.hasOwn(copy, name)) copy[name] = copyParsed(field);
   }
   return copy;
 }
@@ -102,13 +102,13 @@ function isPlain(value: unknown, depth: number): boolean {
 const isLargeInteger = (n: number) => Math.abs(n) > Number.MAX_SAFE_INTEGER && Math.abs(n) < 1e21;
 
 /** Names a part of a value that JSON.stringify would turn into null, {} or an object of indexes. */
-function lostAs(part: unknown, holder: Record<string, unknown>, name: string): string | undefined {
+function lostAs(part: unknown, parent: Record<string, unknown>, name: string): string | undefined {
   if (typeof part === "number") return Number.isFinite(part) ? undefined : String(part);
-  if (typeof part === "function" || typeof part === "symbol") return Array.isArray(holder) ? `a ${typeof part}` : undefined;
-  if (part === null) return holder[name] instanceof Date ? "an invalid Date" : undefined;
+  if (typeof part === "function" || typeof part === "symbol") return Array.isArray(parent) ? `a ${typeof part}` : undefined;
+  if (part === null) return parent[name] instanceof Date ? "an invalid Date" : undefined;
   if (typeof part !== "object") return undefined;
   const kind = Object.prototype.toString.call(part).slice(8, -1);
-  if (kind === "Number") return lostAs(Number(part), holder, name);
+  if (kind === "Number") return lostAs(Number(part), parent, name);
   if (["Object", "Array", "String", "Boolean"].includes(kind)) return undefined;
   const opaque = Symbol.iterator in part || part instanceof Error || Object.keys(part).length === 0;
   return opaque || part instanceof Blob ? kind : undefined;

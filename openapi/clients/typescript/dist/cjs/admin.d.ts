@@ -10,9 +10,9 @@ export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & {
 };
 /** Settings to change: one that is undefined is kept, and null clears it. `headers` and `filter` change member by member. */
 type Changes<Settings> = {
-    [Name in keyof Settings]?: Settings[Name] | Members<Settings[Name]> | null | undefined;
+    [Name in keyof Settings]?: Settings[Name] | FieldChanges<Settings[Name]> | null | undefined;
 };
-type Members<Value> = Value extends Record<string, infer Member> ? Record<string, Member | null> : never;
+type FieldChanges<Value> = Value extends Record<string, infer Field> ? Record<string, Field | null> : never;
 export type SourceChanges = Changes<SourceSettings>;
 export type PushChanges = Changes<Omit<PushSettings, "from"> & {
     paused: boolean;

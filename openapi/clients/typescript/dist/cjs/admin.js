@@ -44,17 +44,17 @@ class Admin {
      */
     async closeTopic(topic) {
         const name = (0, slips_js_1.nameOf)("topic", topic);
-        const errors = await this.#producer.settle(name);
+        const errors = await this.#producer.flushTopic(name);
         if (errors.length > 0)
             throw errors[0];
         await this.#producer.checkInputStored(name);
-        return this.#producer.ending(name, () => this.#call("POST", (0, server_js_1.path)("topics", name, "close"), "partitions"));
+        return this.#producer.endTopic(name, () => this.#call("POST", (0, server_js_1.path)("topics", name, "close"), "partitions"));
     }
     /** Deletes a topic with its records and consumers. */
     async deleteTopic(topic) {
         const name = (0, slips_js_1.nameOf)("topic", topic);
-        await this.#producer.settle(name);
-        await this.#producer.ending(name, () => this.#delete((0, server_js_1.path)("topics", name), "unknown-topic"));
+        await this.#producer.flushTopic(name);
+        await this.#producer.endTopic(name, () => this.#delete((0, server_js_1.path)("topics", name), "unknown-topic"));
     }
     /**
      * Returns a `ticket` with which a browser can follow a topic, or one partition, without a token. It lasts for an
@@ -185,13 +185,13 @@ class Admin {
     #call(method, url, member, body, waitMs = 0) {
         return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && (0, settings_js_1.stringifySettings)(body), waitMs });
     }
-    async #delete(url, gone) {
+    async #delete(url, notFoundCode) {
         try {
             await this.#call("DELETE", url, null);
         }
         catch (error) {
-            const byLostAttempt = error instanceof errors_js_1.OncelogError && error.code === gone && error.outcome === "unknown";
-            if (!byLostAttempt)
+            const wasDeletedByEarlierAttempt = error instanceof errors_js_1.OncelogError && error.code === notFoundCode && error.outcome === "unknown";
+            if (!wasDeletedByEarlierAttempt)
                 throw error;
         }
     }

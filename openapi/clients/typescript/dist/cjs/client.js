@@ -23,7 +23,7 @@ const worker_js_1 = require("./worker/worker.js");
 /** Sends and reads records. Use one client for the whole program. `T` is the type of values; it is not checked. */
 class Client extends admin_js_1.Admin {
     #server;
-    #backlog;
+    #buffer;
     #producer;
     #topics;
     #writer;
@@ -31,15 +31,15 @@ class Client extends admin_js_1.Admin {
         (0, options_js_1.checkOptions)("new Client", options);
         const server = new server_js_1.Server(url, options);
         const topics = new topics_js_1.Topics(server);
-        const backlog = new buffer_js_1.Backlog(server, options.bufferBytes);
-        const ids = new producer_id_js_1.Identities(server, options.producer);
-        const producer = new producer_js_1.Producer(server, topics, backlog, ids, options);
+        const buffer = new buffer_js_1.SendBuffer(server, options.bufferBytes);
+        const ids = new producer_id_js_1.ProducerIds(server, options.producer);
+        const producer = new producer_js_1.Producer(server, topics, buffer, ids, options);
         super(server, topics, producer);
         this.#server = server;
-        this.#backlog = backlog;
+        this.#buffer = buffer;
         this.#producer = producer;
         this.#topics = topics;
-        this.#writer = new transaction_js_1.Writer(server, topics, new id_pool_js_1.IdPool(server, ids), new fence_js_1.Fence(server, ids));
+        this.#writer = new transaction_js_1.Writer(server, topics, new id_pool_js_1.IdPool(server, ids), new fence_js_1.NameFence(server, ids));
     }
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
@@ -56,7 +56,7 @@ class Client extends admin_js_1.Admin {
      * for appends or transactions, so await those yourself.
      */
     flush() {
-        return this.#backlog.flush();
+        return this.#buffer.flush();
     }
     /**
      * Flushes, and makes `send` refuse further records. With `resume`, it throws if any record has failed, or if the

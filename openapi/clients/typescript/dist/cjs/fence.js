@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Fence = void 0;
+exports.NameFence = void 0;
 // Lets the server refuse the appends and transactions of a named client that another one has replaced.
 //
 // The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
@@ -14,7 +14,7 @@ const isInBrowser = () => "origin" in globalThis;
 const isResponse = (error) => error instanceof errors_js_1.OncelogError && error.status !== 0;
 /** Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
 const isClaimRefused = (error) => isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
-class Fence {
+class NameFence {
     #server;
     #ids;
     #probe;
@@ -95,7 +95,7 @@ class Fence {
         console.warn(`append and transaction may not be fenced if another client claims this name; ${reason}`);
     }
 }
-exports.Fence = Fence;
+exports.NameFence = NameFence;
 /** Fails a write whose records have not been sent, with a copy of an error that other calls may have got too. */
 function throwAsNotApplied(error) {
     if (!(error instanceof errors_js_1.OncelogError))

@@ -13,4 +13,4 @@ export interface Limits {
     /** Returns the number of partitions with which an append creates a missing topic; 0 if it does not. */
     newPartitions(topic: string): number;
 }
-export declare function askLimits(server: Server, deadline: Deadline, signal?: AbortSignal): Promise<Limits>;
+export declare function fetchLimits(server: Server, deadline: Deadline, signal?: AbortSignal): Promise<Limits>;

@@ -1,12 +1,12 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.askLimits = askLimits;
+exports.fetchLimits = fetchLimits;
 // What a server can do. Older ones refuse or ignore the parameters that they do not know.
 const errors_js_1 = require("./errors.js");
-async function askLimits(server, deadline, signal) {
-    const answer = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });
-    const isStream = (topic) => (answer.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
-    const capabilities = new Set(answer.capabilities);
+async function fetchLimits(server, deadline, signal) {
+    const response = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });
+    const isStream = (topic) => (response.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
+    const capabilities = new Set(response.capabilities);
     return {
         closesTopics: capabilities.has("streams"),
         // Only a gateway has "done" without "streams". Every release of a single server with "done" has both.
@@ -14,7 +14,7 @@ async function askLimits(server, deadline, signal) {
         takesPositions: capabilities.has("positions"),
         releasesByGeneration: capabilities.has("release"),
         commitsWithin: capabilities.has("commit-within"),
-        maxDoneRanges: answer.maxDoneRanges,
+        maxDoneRanges: response.maxDoneRanges,
         isStream,
         require(capability, feature, release = "0.5") {
             if (capabilities.has(capability))
@@ -22,6 +22,6 @@ async function askLimits(server, deadline, signal) {
             const detail = `the server does not support ${feature}: its /limits lacks the capability "${capability}"; upgrade it to oncelog ${release} or newer`;
             throw new errors_js_1.OncelogError({ code: "unsupported", detail, outcome: "not-applied", retryable: false }, 501);
         },
-        newPartitions: (topic) => (isStream(topic) ? 1 : (answer.autoCreateTopics ?? 0)),
+        newPartitions: (topic) => (isStream(topic) ? 1 : (response.autoCreateTopics ?? 0)),
     };
 }

@@ -57,7 +57,7 @@ class Server {
     #headers = { "Content-Type": "application/json" };
     #tokens;
     #options;
-    #served = new working_routes_js_1.ServedRoutes();
+    #served = new working_routes_js_1.WorkingRoutes();
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
     #offersAppends = false;

@@ -1,6 +1,6 @@
 import { type Server } from "./server.js";
 import { type Deadline } from "./transport/deadline.js";
-export interface Shape {
+export interface TopicMetadata {
     partitions: number;
     maxBatchBytes: number;
     closedAt?: string;
@@ -12,7 +12,7 @@ export interface LookupOptions {
     deadline?: Deadline;
 }
 /** Stands in for a topic that was deleted recently. Its partition count is unknown, so it must not route keys. */
-export declare const deletedTopic: Shape;
+export declare const deletedTopic: TopicMetadata;
 /** Remembers the topics that are open. */
 export declare class Topics {
     #private;
@@ -21,9 +21,9 @@ export declare class Topics {
      * Describes a topic, or what its first append will create. Callers share one request, which keeps them in order. A caller
      * with a signal asks alone, so that it can stop while the server is down.
      */
-    get(topic: string, { signal, deadline }?: LookupOptions): Promise<Shape>;
+    get(topic: string, { signal, deadline }?: LookupOptions): Promise<TopicMetadata>;
     /** Returns what `get` would resolve to, if that is known already. */
-    peek(topic: string): Shape | undefined;
+    peek(topic: string): TopicMetadata | undefined;
     /** Tells whether the server has described the topic. */
     exists(topic: string): boolean;
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */

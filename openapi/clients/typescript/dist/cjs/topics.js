@@ -7,7 +7,7 @@ const limits_js_1 = require("./limits.js");
 const server_js_1 = require("./server.js");
 const deadline_js_1 = require("./transport/deadline.js");
 /** For how long a topic counts as missing. Somebody may create it with another number of partitions. */
-const forecastMs = 1_000;
+const predictionMs = 1_000;
 /** After this time, it looks whether a topic has got more partitions. */
 const refreshMs = 300_000;
 /** For how long after a topic was created or has grown a response may not show that. */
@@ -22,23 +22,23 @@ const isInKafka = (topic) => topic.createdAt === undefined;
  * topic. Believing that would move keys to other partitions, and so break their order. A single server's count is always right,
  * and can fall in a rollback.
  */
-function reconcile(peak, { shape, isForecast, topicId }) {
-    const askedAt = performance.now();
-    const { partitions } = shape;
-    const mayBeStale = shape.inKafka || isForecast;
+function reconcile(peak, { metadata, isPredicted, topicId }) {
+    const fetchedAt = performance.now();
+    const { partitions } = metadata;
+    const mayBeStale = metadata.inKafka || isPredicted;
     if (peak && (partitions === peak.partitions || (partitions < peak.partitions && mayBeStale))) {
         // If the topic is reported as missing, nothing shows whether it was deleted or the response is stale.
-        const mayBeSameTopic = topicId ? topicId === peak.topicId : askedAt - peak.firstSeenAt < maxStalenessMs;
+        const mayBeSameTopic = topicId ? topicId === peak.topicId : fetchedAt - peak.firstSeenAt < maxStalenessMs;
         if (mayBeSameTopic)
-            return { shape: { ...shape, partitions: peak.partitions }, isForecast, askedAt, peak };
+            return { metadata: { ...metadata, partitions: peak.partitions }, isPredicted, fetchedAt, peak };
     }
-    return { shape, isForecast, askedAt, peak: isForecast ? peak : { partitions, topicId, firstSeenAt: askedAt } };
+    return { metadata, isPredicted, fetchedAt, peak: isPredicted ? peak : { partitions, topicId, firstSeenAt: fetchedAt } };
 }
 /** Remembers the topics that are open. */
 class Topics {
     #server;
-    #known = new Map();
-    #asking = new Map();
+    #cache = new Map();
+    #lookups = new Map();
     constructor(server) {
         this.#server = server;
     }
@@ -47,88 +47,88 @@ class Topics {
      * with a signal asks alone, so that it can stop while the server is down.
      */
     get(topic, { signal, deadline = this.#server.deadline() } = {}) {
-        const shared = signal ? undefined : this.#asking.get(topic);
+        const shared = signal ? undefined : this.#lookups.get(topic);
         if (shared)
             return shared.wait(deadline);
-        const known = this.peek(topic);
-        if (known)
-            return Promise.resolve(known);
+        const cached = this.peek(topic);
+        if (cached)
+            return Promise.resolve(cached);
         if (signal)
-            return this.#learn(topic, deadline, signal);
-        const asking = new deadline_js_1.SharedRequest((sharedDeadline) => this.#learn(topic, sharedDeadline));
-        const end = () => this.#asking.delete(topic);
-        this.#asking.set(topic, asking);
-        asking.result.then(end, end);
-        return asking.wait(deadline);
+            return this.#fetchAndCache(topic, deadline, signal);
+        const lookup = new deadline_js_1.SharedRequest((sharedDeadline) => this.#fetchAndCache(topic, sharedDeadline));
+        const end = () => this.#lookups.delete(topic);
+        this.#lookups.set(topic, lookup);
+        lookup.result.then(end, end);
+        return lookup.wait(deadline);
     }
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic) {
-        const entry = this.#known.get(topic);
+        const entry = this.#cache.get(topic);
         if (!entry || entry.isOutdated)
             return undefined;
-        const ageMs = performance.now() - entry.askedAt;
-        if (entry.isForecast && ageMs > forecastMs)
+        const ageMs = performance.now() - entry.fetchedAt;
+        if (entry.isPredicted && ageMs > predictionMs)
             return undefined;
         if (ageMs > refreshMs)
             void this.#refresh(topic, entry);
-        return entry.shape;
+        return entry.metadata;
     }
     /** Tells whether the server has described the topic. */
     exists(topic) {
-        const entry = this.#known.get(topic);
-        return entry !== undefined && !entry.isForecast && !entry.isOutdated;
+        const entry = this.#cache.get(topic);
+        return entry !== undefined && !entry.isPredicted && !entry.isOutdated;
     }
     /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
     async forget(topic) {
-        await this.#asking.get(topic)?.result.catch(() => { });
-        this.#known.delete(topic);
+        await this.#lookups.get(topic)?.result.catch(() => { });
+        this.#cache.delete(topic);
     }
     /** Makes the next call of `get` ask again, if the server lacks the topic, or one of its known partitions. */
     noteFailedWrite(topic, partition, error) {
-        const entry = this.#known.get(topic);
+        const entry = this.#cache.get(topic);
         if (!entry)
             return;
-        const lacksKnownPartition = (0, errors_js_1.hasCode)(error, "unknown-partition") && partition < entry.shape.partitions;
+        const lacksKnownPartition = (0, errors_js_1.hasCode)(error, "unknown-partition") && partition < entry.metadata.partitions;
         if (lacksKnownPartition || (0, errors_js_1.hasCode)(error, "unknown-topic"))
             entry.isOutdated = true;
     }
     /** No record waits for this, or fails with it. The old number of partitions stays in use meanwhile. */
     async #refresh(topic, entry) {
-        entry.askedAt = performance.now();
+        entry.fetchedAt = performance.now();
         const attempt = await this.#server.attempt("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline: 0 });
-        if (!("answer" in attempt) || this.#known.get(topic) !== entry || entry.isOutdated)
+        if (!("answer" in attempt) || this.#cache.get(topic) !== entry || entry.isOutdated)
             return;
-        const shape = { ...entry.shape, partitions: attempt.answer.partitions, inKafka: isInKafka(attempt.answer) };
-        this.#known.set(topic, reconcile(entry.peak, { shape, isForecast: false, topicId: attempt.answer.id }));
+        const metadata = { ...entry.metadata, partitions: attempt.answer.partitions, inKafka: isInKafka(attempt.answer) };
+        this.#cache.set(topic, reconcile(entry.peak, { metadata, isPredicted: false, topicId: attempt.answer.id }));
     }
-    async #learn(topic, deadline, signal) {
+    async #fetchAndCache(topic, deadline, signal) {
         // The old entry stays meanwhile, so that a failed request does not lose its peak.
-        const description = await this.#ask(topic, deadline, signal);
-        const entry = reconcile(this.#known.get(topic)?.peak, description);
-        if (entry.shape.closedAt)
-            this.#known.delete(topic);
+        const description = await this.#fetch(topic, deadline, signal);
+        const entry = reconcile(this.#cache.get(topic)?.peak, description);
+        if (entry.metadata.closedAt)
+            this.#cache.delete(topic);
         else
-            this.#known.set(topic, entry);
-        return entry.shape;
+            this.#cache.set(topic, entry);
+        return entry.metadata;
     }
-    async #ask(topic, deadline, signal) {
+    async #fetch(topic, deadline, signal) {
         try {
-            const about = await this.#server.call("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline, signal });
-            return { shape: { ...about, inKafka: isInKafka(about) }, isForecast: false, topicId: about.id };
+            const described = await this.#server.call("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline, signal });
+            return { metadata: { ...described, inKafka: isInKafka(described) }, isPredicted: false, topicId: described.id };
         }
         catch (error) {
             if (!(0, errors_js_1.hasCode)(error, "unknown-topic"))
                 throw error;
             // For a while after a deletion, only another program can create the topic, with any number of partitions.
             const isPaused = errors_js_1.autoCreatePauses.has(error);
-            const limits = isPaused ? undefined : await (0, limits_js_1.askLimits)(this.#server, deadline, signal);
+            const limits = isPaused ? undefined : await (0, limits_js_1.fetchLimits)(this.#server, deadline, signal);
             const partitions = limits?.newPartitions(topic);
             if (!limits || !partitions) {
-                this.#known.delete(topic);
+                this.#cache.delete(topic);
                 throw error;
             }
             const inKafka = !limits.closesTopics; // a gateway cannot close topics
-            return { shape: { partitions, maxBatchBytes: defaultBatchBytes, inKafka }, isForecast: true };
+            return { metadata: { partitions, maxBatchBytes: defaultBatchBytes, inKafka }, isPredicted: true };
         }
     }
 }

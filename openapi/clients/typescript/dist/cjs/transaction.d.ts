@@ -1,4 +1,4 @@
-import type { Fence } from "./fence.js";
+import type { NameFence } from "./fence.js";
 import type { IdPool } from "./producer/id_pool.js";
 import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
@@ -49,7 +49,7 @@ interface TransactOptions {
 /** Sends one request for each write, until it is answered. */
 export declare class Writer {
     #private;
-    constructor(server: Server, topics: Topics, idPool: IdPool, fence: Fence);
+    constructor(server: Server, topics: Topics, idPool: IdPool, fence: NameFence);
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**

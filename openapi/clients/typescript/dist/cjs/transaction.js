@@ -56,8 +56,8 @@ class Writer {
         const fence = await this.#fence.header(record.topic);
         try {
             // A single server needs only a few bytes for a random key.
-            let answer = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
-            answer ??= await this.#server.call("POST", url, {
+            let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
+            response ??= await this.#server.call("POST", url, {
                 member: "baseOffset",
                 deadline,
                 upload: true,
@@ -65,7 +65,7 @@ class Writer {
                 body: `{"records":[${record.json}]}`,
                 idempotencyKey: (0, headers_js_1.headerValue)(key),
             });
-            return { partition: answer.partition, offset: answer.baseOffset, duplicate: answer.duplicate };
+            return { partition: response.partition, offset: response.baseOffset, duplicate: response.duplicate };
         }
         catch (error) {
             this.#topics.noteFailedWrite(record.topic, chosen, error);
@@ -89,7 +89,7 @@ class Writer {
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
             // An older server would ignore the parameter, and store the records without their record keys.
             if (!this.#takesKeyFrom)
-                (await (0, limits_js_1.askLimits)(this.#server, request.deadline)).require("key-from", "keyFrom");
+                (await (0, limits_js_1.fetchLimits)(this.#server, request.deadline)).require("key-from", "keyFrom");
             this.#takesKeyFrom = true;
         }
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
@@ -110,20 +110,20 @@ class Writer {
         for (const [i, record] of records.entries()) {
             const { partitions } = await this.#topics.get(record.topic, { signal });
             const partition = (0, record_js_1.route)(record, partitions, () => record.home ?? home);
-            const place = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
-            const batch = batches.get(place) ?? { topic: record.topic, partition, indexes: [], records: [] };
-            batches.set(place, batch);
+            const destination = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
+            const batch = batches.get(destination) ?? { topic: record.topic, partition, indexes: [], records: [] };
+            batches.set(destination, batch);
             batch.indexes.push(i);
             batch.records.push(record.json);
         }
-        const appends = Array.from(batches, ([place, batch]) => `{${place},"records":[${batch.records.join()}]}`);
+        const appends = Array.from(batches, ([destination, batch]) => `{${destination},"records":[${batch.records.join()}]}`);
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
         const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, headers_js_1.headerValue)(key), signal };
         const sent = [...batches.values()];
-        const response = this.#server.call("POST", "/transactions", request);
-        const { appends: stored, duplicate } = await response.catch((error) => {
+        const pending = this.#server.call("POST", "/transactions", request);
+        const { appends: stored, duplicate } = await pending.catch((error) => {
             for (const { topic, partition } of sent)
                 this.#topics.noteFailedWrite(topic, partition, error);
             throw error;

@@ -7,14 +7,14 @@ const overheadBytes = 256;
 const stallTicks = 10;
 const tickMs = 100;
 const sizeOf = (record) => record.json.length + overheadBytes;
-export class Backlog {
+export class SendBuffer {
     #server;
     #maxBytes;
     /** The number of records, by topic. */
     #counts = new Map();
-    #watches = new Set();
+    #waiters = new Set();
     #bytes = 0;
-    #taken = 0;
+    #accepted = 0;
     /** The first error since the last flush. */
     #unreported;
     /** The first error of each topic since it was last settled. */
@@ -35,45 +35,45 @@ export class Backlog {
     add(record) {
         const bytes = this.#bytes + sizeOf(record);
         if (this.#bytes === 0)
-            this.#unlisten = onExit(() => this.#warn());
+            this.#unlisten = onExit(() => this.#warnOfUnstoredRecords());
         else if (bytes > this.#maxBytes)
             this.#checkProgress();
         this.#bytes = bytes;
         this.#counts.set(record.topic, (this.#counts.get(record.topic) ?? 0) + 1);
         let resolve;
         let reject;
-        const outcome = new Promise((...ends) => {
+        const result = new Promise((...ends) => {
             [resolve, reject] = ends;
         });
-        return { record, deadline: this.#server.deadline(), number: this.#taken++, outcome, resolve, reject };
+        return { record, deadline: this.#server.deadline(), number: this.#accepted++, result, resolve, reject };
     }
-    resolve(sent, ack) {
-        sent.resolve(ack);
-        this.#remove(sent);
+    resolve(pending, ack) {
+        pending.resolve(ack);
+        this.#remove(pending);
     }
-    reject(sent, error) {
-        sent.reject(error);
-        this.report(sent.record.topic, error);
-        for (const watch of this.#watches) {
-            if (!covers(watch, sent))
+    reject(pending, error) {
+        pending.reject(error);
+        this.noteError(pending.record.topic, error);
+        for (const waiter of this.#waiters) {
+            if (!covers(waiter, pending))
                 continue;
-            watch.errors.push(error);
+            waiter.errors.push(error);
             // A flush throws the error. Otherwise it would end the program as an unhandled rejection, although it is caught.
-            if (watch.topic === undefined)
-                sent.outcome.catch(() => { });
+            if (waiter.topic === undefined)
+                pending.result.catch(() => { });
         }
-        this.#remove(sent);
+        this.#remove(pending);
     }
     /** Removes and rejects the records whose deadline is before a time. The queue must have the oldest record first. */
     rejectOverdue(queue, time, error) {
         const firstInTime = queue.findIndex(({ deadline }) => deadline >= time);
         const overdue = queue.splice(0, firstInTime < 0 ? queue.length : firstInTime);
-        for (const sent of overdue)
-            this.reject(sent, error);
+        for (const pending of overdue)
+            this.reject(pending, error);
         return overdue;
     }
     /** Notes an error for the next flush, and for whoever closes the topic. */
-    report(topic, error) {
+    noteError(topic, error) {
         this.#unreported ??= { error };
         if (hasCode(error, "topic-closed"))
             this.#firstErrors.delete(topic);
@@ -81,54 +81,54 @@ export class Backlog {
             this.#firstErrors.set(topic, error);
     }
     /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
-    async settle(topic) {
-        const errors = await this.#watch(topic);
+    async flushTopic(topic) {
+        const errors = await this.#waitForRecords(topic);
         if (this.#firstErrors.has(topic))
             errors.unshift(this.#firstErrors.get(topic));
         this.#firstErrors.delete(topic);
         return errors;
     }
     /** Waits for the records that were sent so far, to one topic or to all, and returns their errors. */
-    #watch(topic) {
-        const left = topic === undefined ? this.#count() : (this.#counts.get(topic) ?? 0);
+    #waitForRecords(topic) {
+        const remaining = topic === undefined ? this.#count() : (this.#counts.get(topic) ?? 0);
         const errors = [];
         return new Promise((resolve) => {
-            if (left === 0)
+            if (remaining === 0)
                 resolve(errors);
             else
-                this.#watches.add({ topic, before: this.#taken, left, errors, end: () => resolve(errors) });
+                this.#waiters.add({ topic, before: this.#accepted, remaining, errors, end: () => resolve(errors) });
         });
     }
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     async flush() {
-        const errors = await this.#watch();
+        const errors = await this.#waitForRecords();
         if (this.#unreported)
             errors.unshift(this.#unreported.error); // a flush at the same time may have taken it
         this.#unreported = undefined;
         if (errors.length > 0)
             throw errors[0];
     }
-    #remove(sent) {
-        const { topic } = sent.record;
+    #remove(pending) {
+        const { topic } = pending.record;
         const others = (this.#counts.get(topic) ?? 0) - 1;
         if (others > 0)
             this.#counts.set(topic, others);
         else
             this.#counts.delete(topic);
-        this.#bytes -= sizeOf(sent.record);
+        this.#bytes -= sizeOf(pending.record);
         if (this.#bytes === 0)
             this.#unlisten();
         if (this.#ticker !== undefined)
             clearInterval(this.#ticker);
         this.#ticker = undefined;
         this.#ticks = 0;
-        if (this.#watches.size === 0)
+        if (this.#waiters.size === 0)
             return;
-        for (const watch of this.#watches) {
-            if (!covers(watch, sent) || --watch.left > 0)
+        for (const waiter of this.#waiters) {
+            if (!covers(waiter, pending) || --waiter.remaining > 0)
                 continue;
-            this.#watches.delete(watch);
-            watch.end();
+            this.#waiters.delete(waiter);
+            waiter.end();
         }
     }
     /** Throws if the server fails requests, or has been silent since the backlog became full. */
@@ -145,7 +145,7 @@ export class Backlog {
             count += each;
         return count;
     }
-    #warn() {
+    #warnOfUnstoredRecords() {
         const count = this.#count();
         console.warn(`oncelog: the program has ended, and ${count} ${count === 1 ? "record" : "records"} may not be stored; await flush() before it exits`);
     }

@@ -33,12 +33,12 @@ export class Combiner {
         // A batch that overtook its predecessor would arrive out of order, so the predecessor leaves first.
         const predecessor = this.#gathered.get(batch.url);
         this.#gathered.delete(batch.url);
-        predecessor?.settle(this.#sendAlone(predecessor.batch));
+        predecessor?.complete(this.#sendAlone(predecessor.batch));
         const isCandidate = mayCombine && this.#server.offersAppends && batch.request.body.length <= maxBatchChars;
         if (!isCandidate)
             return this.#sendAlone(batch);
         this.#busyPartitions++;
-        const result = new Promise((settle) => this.#gathered.set(batch.url, { batch, settle }));
+        const result = new Promise((complete) => this.#gathered.set(batch.url, { batch, complete }));
         if (this.#gathered.size === 1)
             void this.#gatherAndSend();
         return result.finally(() => this.#busyPartitions--);
@@ -70,19 +70,19 @@ export class Combiner {
         if (acknowledgeAll(acks, items)) {
             this.#route.noteSuccess();
             for (const [index, answer] of acks.entries())
-                items[index]?.settle({ answer });
+                items[index]?.complete({ answer });
             return;
         }
         const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
         this.#route.noteFailure(error);
-        for (const [index, { batch, settle }] of items.entries()) {
+        for (const [index, { batch, complete }] of items.entries()) {
             const answer = findPartialAck(error, batch);
             if (answer) {
-                settle({ answer });
+                complete({ answer });
                 continue;
             }
             const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
-            settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
+            complete(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
         }
     }
     /** Gets a batch a response of its own, because the failure of a combined request may concern another batch, or the route. */
@@ -94,8 +94,8 @@ export class Combiner {
         return result;
     }
     #sendEachAlone(items) {
-        for (const { batch, settle } of items)
-            settle(this.#sendAlone(batch));
+        for (const { batch, complete } of items)
+            complete(this.#sendAlone(batch));
     }
     #sendAlone({ url, request }) {
         return this.#server.attempt("POST", url, request);

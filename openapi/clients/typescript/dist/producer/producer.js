@@ -3,77 +3,77 @@ import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogErr
 import { encode, route } from "../record.js";
 import { deletedTopic } from "../topics.js";
 import { Combiner } from "./combiner.js";
-import { Lane } from "./partition_sender.js";
-import { Resumer } from "./resume.js";
+import { PartitionSender } from "./partition_sender.js";
+import { RecordSkipper } from "./resume.js";
 export class Producer {
     #topics;
-    #backlog;
+    #buffer;
     #ids;
-    #shared;
-    #resumer;
+    #context;
+    #skipper;
     /** By topic and partition. */
-    #lanes = new Map();
+    #senders = new Map();
     /** The records that wait for the description of their topic. */
     #unrouted = new Map();
-    #turn = 0;
+    #roundRobin = 0;
     /** The program resumes or has called `place`, so no record may be missing. */
-    #counted;
+    #countsRecords;
     /** The error after which no more records are taken. */
     #failure;
     #closed = false;
     #hasWarnedOfKeys = false;
     #hasWarnedOfStop = false;
-    constructor(server, topics, backlog, ids, { producer: name, resume = false }) {
+    constructor(server, topics, buffer, ids, { producer: name, resume = false }) {
         if (![false, true, "unchecked"].includes(resume))
             throw invalid('resume must be true, false or "unchecked"');
         if (resume && !name)
             throw invalid('resume needs a named producer, as in { producer: "NAME", resume: true }');
         this.#topics = topics;
-        this.#backlog = backlog;
+        this.#buffer = buffer;
         this.#ids = ids;
-        this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
-        this.#counted = Boolean(resume);
-        const onStopped = (lane, error) => this.#noteStoppedLane(lane, error);
-        const onClosed = (lane) => {
-            this.#drop(lane);
-            return topics.forget(lane.topic);
+        this.#skipper = resume && name ? new RecordSkipper(server, this.#ids, name, resume !== "unchecked") : undefined;
+        this.#countsRecords = Boolean(resume);
+        const onStopped = (sender, error) => this.#noteStoppedSender(sender, error);
+        const onClosed = (sender) => {
+            this.#dropSender(sender);
+            return topics.forget(sender.topic);
         };
-        const explain = (lane, error) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-        this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onStopped, onClosed };
+        const explain = (sender, error) => this.#skipper?.explain(sender.topic, sender.partition, error) ?? error;
+        this.#context = { server, combiner: new Combiner(server), topics, buffer, explain, ids: this.#ids, onStopped, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)
             return Promise.reject(markStopped(invalid("the client is closed, so this record would not be stored")));
-        let sent;
+        let pending;
         try {
             this.#throwIfStopped();
-            sent = this.#backlog.add(encode(topic, value, options));
+            pending = this.#buffer.add(encode(topic, value, options));
         }
         catch (error) {
             // Later records must not get its sequence.
-            if (this.#counted || (this.#ids.name && hasCode(error, "blocked")))
+            if (this.#countsRecords || (this.#ids.name && hasCode(error, "blocked")))
                 this.#stop(error);
-            this.#backlog.report(topic, error);
+            this.#buffer.noteError(topic, error);
             return Promise.reject(error);
         }
         const earlier = this.#unrouted.get(topic);
-        const shape = (this.#resumer ?? this.#topics).peek(topic);
+        const metadata = (this.#skipper ?? this.#topics).peek(topic);
         if (earlier)
-            earlier.push(sent);
-        else if (shape)
-            this.#route(sent, shape);
+            earlier.push(pending);
+        else if (metadata)
+            this.#route(pending, metadata);
         else
-            void this.#routeLater(topic, [sent]);
-        return sent.outcome;
+            void this.#routeLater(topic, [pending]);
+        return pending.result;
     }
     /** Refuses all further records. */
     #stop(failure) {
         this.#failure ??= failure;
         this.#warnOfStop("at all", failure);
     }
-    #noteStoppedLane({ topic, partition }, failure) {
+    #noteStoppedSender({ topic, partition }, failure) {
         const isEndOfStream = hasCode(failure, "topic-closed");
-        if (this.#resumer)
+        if (this.#skipper)
             this.#stop(failure);
         else if (!isEndOfStream)
             this.#warnOfStop(`to partition ${partition} of ${topic}, and perhaps to others,`, failure);
@@ -91,75 +91,75 @@ export class Producer {
         if (!failure)
             return;
         // An error about the whole input keeps its code, whichever record gets it.
-        const concernsInput = this.#resumer && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
+        const concernsInput = this.#skipper && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
         throw concernsInput ? markStopped(failure) : stopped(failure);
     }
     /** Takes no more records, flushes, and checks a resumed input. */
     async close() {
         this.#closed = true;
         try {
-            await this.#backlog.flush();
+            await this.#buffer.flush();
             await this.checkInputStored();
         }
         finally {
-            this.#resumer?.cancelExitWarning();
+            this.#skipper?.cancelExitWarning();
         }
     }
     /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
     async checkInputStored(topic) {
-        if (!this.#resumer)
+        if (!this.#skipper)
             return;
         if (this.#failure)
             throw this.#failure;
-        await this.#resumer.checkComplete(topic);
+        await this.#skipper.checkComplete(topic);
     }
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
-    settle(topic) {
-        return this.#backlog.settle(topic);
+    flushTopic(topic) {
+        return this.#buffer.flushTopic(topic);
     }
     /** Forgets a topic once `end` has closed or deleted it. */
-    async ending(topic, end) {
-        const before = Array.from(this.#lanes.get(topic)?.values() ?? [], (lane) => ({ lane, place: lane.place }));
-        const answer = await end();
+    async endTopic(topic, end) {
+        const before = Array.from(this.#senders.get(topic)?.values() ?? [], (sender) => ({ sender, position: sender.position }));
+        const response = await end();
         await this.#topics.forget(topic);
-        this.#resumer?.forgetTopic(topic);
-        this.#ids.placesAreStale = true; // also without a lane: the claim may list records of earlier runs
+        this.#skipper?.forgetTopic(topic);
+        this.#ids.positionsAreStale = true; // also without a lane: the claim may list records of earlier runs
         // A lane that has stored more may have done so in a new topic, so its numbers have to go on.
-        for (const { lane, place } of before)
-            if (lane.place === place && !lane.work)
-                this.#drop(lane);
-        return answer;
+        for (const { sender, position } of before)
+            if (sender.position === position && !sender.running)
+                this.#dropSender(sender);
+        return response;
     }
-    #drop(lane) {
-        const lanes = this.#lanes.get(lane.topic);
-        if (lanes?.get(lane.partition) !== lane)
+    #dropSender(sender) {
+        const senders = this.#senders.get(sender.topic);
+        if (senders?.get(sender.partition) !== sender)
             return;
-        lanes.delete(lane.partition);
-        if (lanes.size === 0)
-            this.#lanes.delete(lane.topic);
-        this.#ids.placesAreStale = true;
+        senders.delete(sender.partition);
+        if (senders.size === 0)
+            this.#senders.delete(sender.topic);
+        this.#ids.positionsAreStale = true;
     }
     async #routeLater(topic, waiting) {
         this.#unrouted.set(topic, waiting);
         try {
-            const shape = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
-            if (this.#resumer)
-                await this.#resumer.load();
-            for (const sent of waiting)
-                this.#route(sent, shape);
+            const metadata = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
+            if (this.#skipper)
+                await this.#skipper.load();
+            for (const pending of waiting)
+                this.#route(pending, metadata);
         }
         catch (error) {
-            if (this.#counted)
+            if (this.#countsRecords)
                 this.#stop(error); // later records must not get their sequences
-            for (const sent of waiting)
-                this.#backlog.reject(sent, error);
+            for (const pending of waiting)
+                this.#buffer.reject(pending, error);
         }
         this.#unrouted.delete(topic);
     }
     #lookUp(topic, options) {
         return this.#topics.get(topic, options).catch((error) => {
             // After `place`, a failed lookup stops a named producer in all topics. One deleted stream must stop only its own lane.
-            const routesKeys = this.#ids.name === undefined || this.#resumer;
+            const routesKeys = this.#ids.name === undefined || this.#skipper;
             if (routesKeys || !autoCreatePauses.has(error))
                 throw error;
             return deletedTopic;
@@ -168,58 +168,58 @@ export class Producer {
     /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
     #expireUnrouted(waiting, retryAt, error) {
         // `place` and `resume` count the stored records, so none may be missing: they all fail with the oldest.
-        const decisive = this.#counted ? waiting[0] : waiting.at(-1);
+        const decisive = this.#countsRecords ? waiting[0] : waiting.at(-1);
         if (!decisive || retryAt > decisive.deadline)
             return true;
-        this.#backlog.rejectOverdue(waiting, retryAt, error);
+        this.#buffer.rejectOverdue(waiting, retryAt, error);
         return false;
     }
     /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
-    #route(sent, shape) {
-        const outcome = this.#resumer?.accept(sent.record, shape);
-        if (!outcome) {
-            this.#queue(sent, shape);
+    #route(pending, metadata) {
+        const result = this.#skipper?.accept(pending.record, metadata);
+        if (!result) {
+            this.#enqueue(pending, metadata);
         }
-        else if (outcome instanceof OncelogError) {
-            this.#stop(outcome);
-            this.#backlog.reject(sent, outcome);
+        else if (result instanceof OncelogError) {
+            this.#stop(result);
+            this.#buffer.reject(pending, result);
         }
         else {
-            this.#backlog.resolve(sent, outcome);
+            this.#buffer.resolve(pending, result);
         }
     }
     /** Puts a record into the lane of its partition. */
-    #queue(sent, shape) {
-        const { record } = sent;
+    #enqueue(pending, metadata) {
+        const { record } = pending;
         const { topic } = record;
         // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
         // been given its partition already.
-        const partition = this.#ids.name === undefined ? route(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
-        const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && shape.partitions > 1;
+        const partition = this.#ids.name === undefined ? route(record, metadata.partitions, () => this.#roundRobin++) : (record.partition ?? 0);
+        const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && metadata.partitions > 1;
         if (ignoresKey && !this.#hasWarnedOfKeys) {
             this.#hasWarnedOfKeys = true;
             console.warn(`${topic}: the named producer "${this.#ids.name}" sends all keys to partition 0; with resume, a new import spreads them`);
         }
-        let lane = this.#lanes.get(topic)?.get(partition);
-        if (!lane) {
-            lane = new Lane(this.#shared, topic, partition, shape);
-            this.#lanes.set(topic, (this.#lanes.get(topic) ?? new Map()).set(partition, lane));
+        let sender = this.#senders.get(topic)?.get(partition);
+        if (!sender) {
+            sender = new PartitionSender(this.#context, topic, partition, metadata);
+            this.#senders.set(topic, (this.#senders.get(topic) ?? new Map()).set(partition, sender));
         }
-        lane.add(sent);
+        sender.add(pending);
     }
     async place(topic, partition) {
         if (this.#ids.name === undefined)
             throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
-        if (this.#resumer) {
+        if (this.#skipper) {
             throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
         }
         if (!Number.isInteger(partition))
             throw invalid("the partition must be an integer"); // "0" would find no records
-        this.#counted = true;
+        this.#countsRecords = true;
         await this.#lookUp(topic); // records sent before may be waiting for it too
-        const lane = this.#lanes.get(topic)?.get(partition);
-        await lane?.work; // or the program would send their lines again
+        const sender = this.#senders.get(topic)?.get(partition);
+        await sender?.running; // or the program would send their lines again
         // It returns a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.
-        return { ...(lane?.place ?? (await this.#ids.place(topic, partition))) };
+        return { ...(sender?.position ?? (await this.#ids.startPosition(topic, partition))) };
     }
 }

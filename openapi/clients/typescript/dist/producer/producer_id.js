@@ -1,11 +1,11 @@
 // The producer ids under which a client numbers its records.
 import { path } from "../server.js";
 import { SharedRequest } from "../transport/deadline.js";
-export const start = { nextSeq: 0, lastOffset: null };
+export const initialPosition = { nextSeq: 0, lastOffset: null };
 /** These refusals mean that a copy of the program has used the producer id. */
-export const collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+export const collisionCodes = ["sequence-reused", "sequence-overlap", "producer-fenced"];
 /** After these refusals, a producer without a name can go on under a new id. */
-export const needsNewId = [...collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
+export const newIdCodes = [...collisionCodes, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 /** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
 const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
@@ -20,10 +20,10 @@ export class RestoreDetector {
         return idleMs > longIdleMs || Math.abs(now.wall - last.wall - idleMs) > clockJumpMs;
     }
 }
-export class Identities {
+export class ProducerIds {
     name;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
-    placesAreStale = false;
+    positionsAreStale = false;
     /** The id and epoch that the claim of the name has returned; undefined until then. */
     namedId;
     #server;
@@ -36,7 +36,7 @@ export class Identities {
     }
     /** Returns the id that lanes begin with. */
     async current(deadline = this.#server.deadline()) {
-        const [claim, copies] = [this.#claimed(), this.#copies];
+        const [claim, copies] = [this.#startClaim(), this.#copies];
         const { pid, epoch } = await claim.wait(deadline);
         return { pid, epoch, claim, copies };
     }
@@ -48,25 +48,25 @@ export class Identities {
         return true;
     }
     /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
-    async claimedPlaces() {
-        return (await this.#claimed().wait(this.#server.deadline())).partitions ?? [];
+    async claimedPositions() {
+        return (await this.#startClaim().wait(this.#server.deadline())).partitions ?? [];
     }
     /** Returns where the sequence of a new lane begins. */
-    async place(topic, partition, deadline = this.#server.deadline()) {
+    async startPosition(topic, partition, deadline = this.#server.deadline()) {
         if (this.name === undefined)
-            return start;
-        let producer = await this.#claimed().wait(deadline);
-        if (this.placesAreStale) {
+            return initialPosition;
+        let producer = await this.#startClaim().wait(deadline);
+        if (this.positionsAreStale) {
             producer = await this.#server.call("GET", path("producers", this.name), { member: "pid", deadline });
         }
         const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
-        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : start;
+        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : initialPosition;
     }
     /**
      * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
      * take a record that equals the lane's first one for a retry, and would not store it.
      */
-    giveUp({ claim }) {
+    discard({ claim }) {
         if (this.#claim === claim)
             this.#claim = undefined;
     }
@@ -75,9 +75,9 @@ export class Identities {
      * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
      * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
      */
-    isOwn(identity) {
+    isOwn(producerId) {
         this.checkForRestore();
-        return identity?.copies === this.#copies;
+        return producerId?.copies === this.#copies;
     }
     checkForRestore() {
         if (this.#restores.check())
@@ -90,7 +90,7 @@ export class Identities {
         this.#copies++;
         this.#claim = undefined;
     }
-    #claimed() {
+    #startClaim() {
         if (!this.#claim) {
             const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", path("producers", this.name)];
             // A server that starts on an empty disk would otherwise issue ids again that running programs still use.

@@ -11,7 +11,7 @@ import { addToChecksum, formatBookmark, parseBookmark } from "./bookmark.js";
 const unchecked = 'resume: "unchecked"';
 const newNameAdvice = "a new producer name stores every record again, so use one only for a different input";
 /** Routes the records of one run, and decides which of them are stored already. */
-export class Resumer {
+export class RecordSkipper {
     #server;
     #ids;
     #name;
@@ -38,7 +38,7 @@ export class Resumer {
     }
     /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
     peek(topic) {
-        return this.#topics.get(topic)?.shape;
+        return this.#topics.get(topic)?.metadata;
     }
     /** Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip. */
     forgetTopic(topic) {
@@ -49,10 +49,10 @@ export class Resumer {
      * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
      * returns undefined. Any other record must not be sent, and gets its outcome.
      */
-    accept(record, shape) {
+    accept(record, metadata) {
         if (this.#mismatch)
             return this.#mismatch;
-        const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, shape);
+        const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, metadata);
         this.#hasInput = true;
         if (topic.uncheckable)
             return this.#stop(uncheckable(`${this.#describe(topic.uncheckable)} ${topic.uncheckable.whyUncheckable}`));
@@ -135,7 +135,7 @@ export class Resumer {
     /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
     async #load() {
         // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
-        const states = await this.#ids.claimedPlaces();
+        const states = await this.#ids.claimedPositions();
         const items = new Map((await this.#fetchBookmarks()).map((item) => [`${item.topic}/${item.partition}`, item]));
         for (const state of states) {
             const item = items.get(`${state.topic}/${state.partition}`);
@@ -178,27 +178,27 @@ export class Resumer {
         return partition;
     }
     /** Fixes a topic's routing for the rest of the run. */
-    #openTopic(name, shape) {
+    #openTopic(name, metadata) {
         const partitions = this.#partitionsOf(name);
         const earlier = [...partitions.values()];
-        const routing = this.#chooseRouting(earlier, shape);
+        const routing = this.#chooseRouting(earlier, metadata);
         const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
         // A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
         const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
         const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
-        const topic = { shape, routing, partitions, unexplained, uncheckable, hasWarned: false };
+        const topic = { metadata, routing, partitions, unexplained, uncheckable, hasWarned: false };
         this.#topics.set(name, topic);
         return topic;
     }
     /** Routes as earlier runs did. A record that went to another partition now would be stored a second time. */
-    #chooseRouting(partitions, shape) {
+    #chooseRouting(partitions, metadata) {
         const recorded = partitions.flatMap(({ bookmark }) => bookmark?.routing ?? []);
         const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
         if (widest)
             return widest;
         // This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
         const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
-        return { hashOver: staysInFirst ? 1 : shape.partitions, defaultPartition: 0 };
+        return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
     }
     #choosePartition(topic, record) {
         const { hashOver, defaultPartition } = topic.routing;
@@ -206,10 +206,10 @@ export class Resumer {
             return record.partition;
         if (record.key === undefined)
             return defaultPartition;
-        if (hashOver < topic.shape.partitions && !topic.hasWarned) {
+        if (hashOver < topic.metadata.partitions && !topic.hasWarned) {
             topic.hasWarned = true;
             console.warn(`${record.topic}: the producer "${this.#name}" sends keys to only ${hashOver} of the ` +
-                `${topic.shape.partitions} partitions, so that all runs route alike`);
+                `${topic.metadata.partitions} partitions, so that all runs route alike`);
         }
         return hashOver > 1 ? partitionOf(record.key, hashOver) : defaultPartition;
     }

@@ -7,33 +7,33 @@ export const isProcess = node !== undefined;
  * The terminal sends Ctrl-C to the program, and npm or another parent may pass it on too. Taken for a second Ctrl-C, that
  * echo would end a worker in the middle of its record.
  */
-const echoMs = 500;
+const repeatedSignalMs = 500;
 /** How long a program may go on after its workers have stopped at Ctrl-C. */
 const graceMs = 1_000;
 /** The functions that stop the running workers. */
 const workers = new Set();
 /** A Ctrl-C would have ended the program if no worker had listened, and has not been sent again yet. */
-let swallowed = false;
+let hasSwallowedInterrupt = false;
 /** Like setTimeout, but it does not keep the program running. */
 function later(ms, action) {
     setTimeout(action, ms).unref?.();
 }
-function interrupted() {
+function onInterrupt() {
     if (!node)
         return;
-    swallowed = node.listenerCount("SIGINT") === 1;
+    hasSwallowedInterrupt = node.listenerCount("SIGINT") === 1;
     // A program with a listener of its own may remove that, and raise the signal again in order to end. That is no echo.
-    if (swallowed) {
-        const ignoreEcho = () => { };
-        node.on("SIGINT", ignoreEcho);
-        later(echoMs, () => node.off("SIGINT", ignoreEcho)); // then a second Ctrl-C ends the program at once
+    if (hasSwallowedInterrupt) {
+        const ignoreRepeat = () => { };
+        node.on("SIGINT", ignoreRepeat);
+        later(repeatedSignalMs, () => node.off("SIGINT", ignoreRepeat)); // then a second Ctrl-C ends the program at once
     }
-    node.off("SIGINT", interrupted);
+    node.off("SIGINT", onInterrupt);
     for (const stop of workers)
         stop();
 }
 function interruptAgain() {
-    swallowed = false;
+    hasSwallowedInterrupt = false;
     if (node?.listenerCount("SIGINT") === 0)
         node.kill(node.pid, "SIGINT");
 }
@@ -43,11 +43,11 @@ function interruptAgain() {
  */
 export async function untilInterrupt(work, stop) {
     // The program is about to end. If a new worker began and listened, a loop around it would survive every Ctrl-C.
-    if (swallowed)
+    if (hasSwallowedInterrupt)
         return new Promise((resolve) => setTimeout(resolve, graceMs));
     // It has to be the first listener, because one that was added with `once` can no longer be counted after it has run.
     if (workers.size === 0)
-        node?.prependListener("SIGINT", interrupted);
+        node?.prependListener("SIGINT", onInterrupt);
     workers.add(stop);
     try {
         await work();
@@ -55,24 +55,24 @@ export async function untilInterrupt(work, stop) {
     finally {
         workers.delete(stop);
         if (workers.size === 0)
-            node?.off("SIGINT", interrupted);
-        if (workers.size === 0 && swallowed)
+            node?.off("SIGINT", onInterrupt);
+        if (workers.size === 0 && hasSwallowedInterrupt)
             later(graceMs, interruptAgain);
     }
 }
-const lastWords = new Set();
-function exiting() {
-    for (const listener of lastWords)
+const exitListeners = new Set();
+function runExitListeners() {
+    for (const listener of exitListeners)
         listener();
 }
 /** Calls `listener` if the program ends before the returned function is called. It cannot wait for anything then. */
 export function onExit(listener) {
-    if (lastWords.size === 0)
-        node?.on("exit", exiting); // only one, because more than ten cause a warning
-    lastWords.add(listener);
+    if (exitListeners.size === 0)
+        node?.on("exit", runExitListeners); // only one, because more than ten cause a warning
+    exitListeners.add(listener);
     return () => {
-        lastWords.delete(listener);
-        if (lastWords.size === 0)
-            node?.off("exit", exiting);
+        exitListeners.delete(listener);
+        if (exitListeners.size === 0)
+            node?.off("exit", runExitListeners);
     };
 }

@@ -6,13 +6,13 @@ import { isProcess } from "../runtime/process.js";
 export const silenceMs = 30_000;
 /** Returns an answer with its whole body. One that is cut off counts as none. */
 export async function exchange(send, url, init, { extraMs, signal }) {
-    const late = new AbortController();
-    const unlisten = onAbort(signal, () => late.abort(reasonOf(signal)));
-    const giveUp = () => late.abort(new Error("no answer in time"));
+    const controller = new AbortController();
+    const unlisten = onAbort(signal, () => controller.abort(reasonOf(signal)));
+    const giveUp = () => controller.abort(new Error("no answer in time"));
     let timer = setTimeout(giveUp, silenceMs + extraMs);
     try {
         // With the default for redirects, fetch would turn a POST into a GET.
-        const answer = await send(url, { ...init, ...noCache(init), redirect: "manual", signal: late.signal });
+        const answer = await send(url, { ...init, ...noCache(init), redirect: "manual", signal: controller.signal });
         const body = answer.body?.getReader?.();
         if (!body)
             return { answer, text: await answer.text() }; // node-fetch and React Native have no web streams
@@ -62,7 +62,7 @@ function noCache({ method, headers }) {
     return cacheOptionSupport === "accepted" ? { cache: "no-store" } : {};
 }
 /** What runtimes say, in a name, code or message, if no retry can help. The request has not left then. */
-const lasting = [
+const permanentFailures = [
     /\b[A-Z_]*CERT[A-Z_]*\b|UNABLE_TO_VERIFY_LEAF_SIGNATURE|invalid peer certificate/, // a certificate that is not trusted
     /ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)|wrong version number|InvalidContentType|speak TLS/, // https to an http port
     /NotCapable|Requires net access|ERR_ACCESS_DENIED/, // the permissions of Deno and Node.js
@@ -71,7 +71,7 @@ const lasting = [
     /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
 ];
 /** What they say if there was no connection. */
-const unconnected = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
+const connectionFailures = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
 /** With such an error, Next.js stops its attempt to render a page in advance. It has to get it back. */
 export const isFromNextJs = (error) => typeof Object(error).digest === "string";
 /** Returns the error for a request to the server at `base` that has failed with `error`. */
@@ -83,7 +83,7 @@ export function unanswered(base, error) {
     // Some runtimes quote the URL, whose query may have a text that was searched for.
     const reason = String(cause?.message?.trim() || cause?.code || thrown.message || error).replace(/(:\/\/[^\s?]*)\?[^\s)]*/g, "$1");
     const signs = `${thrown.name} ${thrown.code} ${cause?.code} ${reason.replace(/\w+:\/\/\S*/g, "")}`;
-    const retryable = !lasting.some((pattern) => pattern.test(signs));
-    const outcome = !retryable || unconnected.test(signs) ? "not-applied" : "unknown";
+    const retryable = !permanentFailures.some((pattern) => pattern.test(signs));
+    const outcome = !retryable || connectionFailures.test(signs) ? "not-applied" : "unknown";
     return new OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
 }

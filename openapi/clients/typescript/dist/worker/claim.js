@@ -3,8 +3,8 @@ import { onAbort } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 import { path } from "../server.js";
 import { ClaimPolicy, fewPartitions } from "./claim_policy.js";
-import { Bell } from "./condition.js";
-import { generationsOf, Members, refusesReleaseField } from "./members.js";
+import { Condition } from "./condition.js";
+import { generationsOf, MemberNames, refusesReleaseField } from "./members.js";
 /** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
 export const claimWaitMs = 5_000;
 /** Each kept partition needs a connection, and browsers open only six. */
@@ -12,7 +12,7 @@ const maxKeptByProgram = isProcess ? fewPartitions : 2;
 /** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
 export const lastRequestMs = 5_000;
 /** A partition that a member holds. */
-export class Lease {
+export class PartitionLease {
     partition;
     /**
      * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
@@ -22,7 +22,7 @@ export class Lease {
     member;
     generation;
     /** Its claim brought other leases too, which have the same member. */
-    isShared;
+    sharesMember;
     /**
      * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
      * fences the lease if a rollback has lost that transaction.
@@ -31,149 +31,149 @@ export class Lease {
     /** The offset that was committed last, or else the first of the claim. */
     position;
     /** What the server has confirmed under this generation. */
-    saved;
+    committed;
     /** When the answer to its last commit arrived, or else the claim. */
     renewedAt = performance.now();
     /** Why another worker has the partition, or may have it. */
     lost;
     onLost = () => { };
-    constructor(member, claim, isShared) {
+    constructor(member, claim, sharesMember) {
         this.partition = claim.partition;
         this.cursor = claim.cursor ? { text: claim.cursor, offset: claim.nextOffset } : undefined;
         this.member = member;
         this.generation = claim.generation;
-        this.isShared = isShared;
+        this.sharesMember = sharesMember;
         this.position = claim.records[0]?.offset ?? claim.nextOffset;
     }
-    lose(error) {
+    markLost(error) {
         this.lost ??= error;
         this.onLost();
     }
 }
 const countRecords = (claims) => claims.reduce((sum, { records }) => sum + records.length, 0);
-export class Leases {
+export class Claims {
     held = new Set();
     url;
     policy;
-    #of;
-    #members;
-    #bell = new Bell();
+    #job;
+    #memberNames;
+    #condition = new Condition();
     #from;
     /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
     #mayHaveStrays;
     #closed = new AbortController();
-    constructor(of, name) {
-        this.#of = of;
-        const { workers = 1, concurrency = 1 } = of.options;
-        this.policy = new ClaimPolicy({ maxKeptByProgram, workers, writeTimes: of.writeTimes, isSerialOnGateway: of.onGateway && concurrency === 1 });
-        this.#members = new Members(of, name, this.held, (fields) => this.#sendRelease(fields));
-        this.url = path("topics", of.topic, "consumers", of.consumer);
-        this.#from = of.claim.from;
-        this.#mayHaveStrays = of.isNamed;
+    constructor(job, name) {
+        this.#job = job;
+        const { workers = 1, concurrency = 1 } = job.options;
+        this.policy = new ClaimPolicy({ maxKeptByProgram, workers, writeTimes: job.writeTimes, isSerialOnGateway: job.onGateway && concurrency === 1 });
+        this.#memberNames = new MemberNames(job, name, this.held, (fields) => this.#sendRelease(fields));
+        this.url = path("topics", job.topic, "consumers", job.consumer);
+        this.#from = job.claim.from;
+        this.#mayHaveStrays = job.isNamed;
     }
     /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
     get keepsIdle() {
-        return !this.#of.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
+        return !this.#job.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
     }
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim() {
-        return this.#of.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
+        return this.#job.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
     }
     /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
     blocksOthers(lease) {
-        return lease.isShared && !this.#of.releasesByGeneration;
+        return lease.sharesMember && !this.#job.releasesByGeneration;
     }
     /** Gives back all partitions. No claim may be under way. */
     async close() {
         for (const lease of this.held)
             this.drop(lease);
         const timer = setTimeout(() => this.#closed.abort(), lastRequestMs);
-        await this.#members.close();
+        await this.#memberNames.close();
         clearTimeout(timer);
     }
     /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
-    async claim(limit, waitMs, freePlaces = 1) {
-        const { stop } = this.#of;
+    async claim(limit, waitMs, freePermits = 1) {
+        const { stop } = this.#job;
         if (this.#mayHaveStrays)
             await this.#findStrays();
         // On a server without `keep`, the claim would take over the worker's own expired leases.
-        const unlisten = onAbort(stop, () => this.#bell.ring());
-        await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
+        const unlisten = onAbort(stop, () => this.#condition.notify());
+        await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
         unlisten();
         if (stop.aborted)
             return [];
-        const size = this.#of.releasesByGeneration ? this.policy.planClaim(performance.now(), freePlaces, limit) : { maxPartitions: 1, limit };
-        const { member, release } = this.#members.beginClaim();
+        const size = this.#job.releasesByGeneration ? this.policy.planClaim(performance.now(), freePermits, limit) : { maxPartitions: 1, limit };
+        const { member, release } = this.#memberNames.beginClaim();
         this.policy.noteClaimSent();
-        const promptUntil = performance.now() + Math.min(1_000, this.#of.claim.ttlMs / 4);
+        const promptUntil = performance.now() + Math.min(1_000, this.#job.claim.ttlMs / 4);
         try {
-            const { claims, chars } = await this.#ask(member, release, { ...size, waitMs });
+            const { claims, chars } = await this.#sendClaim(member, release, { ...size, waitMs });
             const isFull = this.#isFull(claims, size.limit, chars);
-            const leased = this.#hold(member, claims);
+            const leased = this.#startLeases(member, claims);
             this.policy.noteResponse(chars, performance.now() < promptUntil);
             this.policy.noteContents(claims.length, countRecords(claims), chars);
             return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
-            this.#members.releaseName(member); // the server may have given it partitions all the same
+            this.#memberNames.releaseName(member); // the server may have given it partitions all the same
             if (release.length > 0 && refusesReleaseField(error))
-                this.#of.releasesByGeneration = false;
+                this.#job.releasesByGeneration = false;
             else if (!stop.aborted)
                 throw error;
             return [];
         }
         finally {
-            this.#members.endClaim(member);
-            this.#bell.ring();
+            this.#memberNames.endClaim(member);
+            this.#condition.notify();
         }
     }
     /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
-    giveBack(lease, uncommitted = false) {
+    endLease(lease, uncommitted = false) {
         this.drop(lease, uncommitted);
         this.releaseDropped();
     }
     /** Releases the partitions that were dropped, because no claim comes next. */
     releaseDropped() {
-        this.#members.flush();
+        this.#memberNames.flush();
     }
     /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
     drop(lease, uncommitted = false) {
         if (!this.held.delete(lease))
             return;
-        this.#members.releaseLeases([lease]);
-        this.#bell.ring();
+        this.#memberNames.releaseLeases([lease]);
+        this.#condition.notify();
         if (!lease.lost)
             return;
         // A late copy of its claim may have got new leases, and a rollback brings back leases that were released.
-        this.#members.releaseName(lease.member);
+        this.#memberNames.releaseName(lease.member);
         this.#mayHaveStrays = true;
         if (uncommitted)
-            this.#of.onLeaseLost(lease.partition, lease.lost);
+            this.#job.onLeaseLost(lease.partition, lease.lost);
     }
     /** Tells whether two thirds of a lease have passed since its renewal. */
     isOverdue(lease) {
-        return !lease.lost && performance.now() - lease.renewedAt > (2 * this.#of.claim.ttlMs) / 3;
+        return !lease.lost && performance.now() - lease.renewedAt > (2 * this.#job.claim.ttlMs) / 3;
     }
     /** Notes that a commit has succeeded. */
-    renewed(lease) {
+    noteRenewed(lease) {
         lease.renewedAt = performance.now();
-        this.#bell.ring();
+        this.#condition.notify();
     }
     /** Ends a lease whose commit has failed. */
-    refused(lease, error) {
-        lease.lose(error);
-        this.#bell.ring();
+    noteLost(lease, error) {
+        lease.markLost(error);
+        this.#condition.notify();
     }
     /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
     async isWorkLeft() {
-        const positions = await this.positions(0, this.#of.stop).catch(() => []);
+        const positions = await this.positions(0, this.#job.stop).catch(() => []);
         return positions.some(({ lag, holder }) => lag > 0 && holder === null);
     }
     async positions(deadline, signal) {
-        return (await this.#of.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
+        return (await this.#job.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
     }
-    async #ask(member, release, { waitMs, ...limits }) {
-        const { server, claim, stop, halt } = this.#of;
+    async #sendClaim(member, release, { waitMs, ...limits }) {
+        const { server, claim, stop, halt } = this.#job;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
         // moved, so only the first claim may count from there.
         const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
@@ -198,7 +198,7 @@ export class Leases {
         });
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
-            this.#members.releaseLeases(release); // they must not depend on a claim that may keep failing
+            this.#memberNames.releaseLeases(release); // they must not depend on a claim that may keep failing
             this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
@@ -220,32 +220,32 @@ export class Leases {
     }
     /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
     #generationsToKeep() {
-        return this.#of.takesPositions ? generationsOf([...this.held].filter(({ lost }) => !lost)) : undefined;
+        return this.#job.takesPositions ? generationsOf([...this.held].filter(({ lost }) => !lost)) : undefined;
     }
     /** Starts the leases of a claim. Earlier leases of those partitions end, because a seek may have moved them. */
-    #hold(member, claims) {
+    #startLeases(member, claims) {
         const partitions = new Set(claims.map(({ partition }) => partition));
         const others = [...this.held].filter(({ lost }) => !lost);
         const replaced = others.filter(({ partition }) => partitions.has(partition));
         for (const old of replaced)
-            old.lose(new Error("a seek or a new claim has ended the lease"));
+            old.markLost(new Error("a seek or a new claim has ended the lease"));
         this.policy.noteClaimed(performance.now(), [...partitions], others.length - replaced.length + claims.length);
         return claims.map((claim) => {
-            const lease = new Lease(member, claim, claims.length > 1);
+            const lease = new PartitionLease(member, claim, claims.length > 1);
             this.held.add(lease);
             if (claim.trimmed > 0)
-                this.#of.onTrimmed(claim.partition, claim.trimmed);
+                this.#job.onTrimmed(claim.partition, claim.trimmed);
             return { lease, claim };
         });
     }
     async #findStrays() {
         this.#mayHaveStrays = false;
-        const positions = await this.positions(Infinity, this.#of.stop).catch(() => []); // the claim says what is wrong
-        this.#members.releaseStrays(positions);
+        const positions = await this.positions(Infinity, this.#job.stop).catch(() => []); // the claim says what is wrong
+        this.#memberNames.releaseStrays(positions);
     }
     /** A release is a claim, which creates a missing consumer. So it needs `from` too. */
     async #sendRelease(fields) {
-        const { server, claim, halt } = this.#of;
+        const { server, claim, halt } = this.#job;
         const body = JSON.stringify({ ...fields, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
         const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
         const attempt = await server.attempt("POST", `${this.url}/claim`, request);

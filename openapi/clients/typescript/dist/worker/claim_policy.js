@@ -90,10 +90,10 @@ export class ClaimPolicy {
      * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
      * each free call. The limit on records leaves the rest of a burst to other workers.
      */
-    planClaim(now, freePlaces, maxRecords) {
-        const partitions = this.partitionsForHandlerSpeed(now, freePlaces);
+    planClaim(now, freePermits, maxRecords) {
+        const partitions = this.partitionsForHandlerSpeed(now, freePermits);
         // If the records do not fit into the response, the server needs a second write to take partitions back.
-        const callsToFill = Math.min(freePlaces, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
+        const callsToFill = Math.min(freePermits, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
         const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
         // With fast writes, small claims fill the free calls soon enough, whereas one wide claim could take all of a small topic from
         // other workers just before a burst.
@@ -114,13 +114,13 @@ export class ClaimPolicy {
         return this.#partitionsSeen <= fewPartitions && this.#pageMs() >= slowPageMs;
     }
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
-    partitionsForHandlerSpeed(now, freePlaces) {
+    partitionsForHandlerSpeed(now, freePermits) {
         const pageMs = this.#pageMs();
         const mayClaimSeveral = pageMs < fastPageMs || this.#partitionsSeen > fewPartitions;
-        if (!mayClaimSeveral || this.#hadSlowCall || freePlaces === 0)
+        if (!mayClaimSeveral || this.#hadSlowCall || freePermits === 0)
             return 1;
         const budgetMs = Math.min(Math.max(fastWriteMs, this.#writeTimes.fastestMs(now)), busyMs / 2);
-        return Math.max(1, Math.min(Math.floor((freePlaces * budgetMs) / pageMs), this.#slowStartLimit(now), maxPartitionsPerClaim));
+        return Math.max(1, Math.min(Math.floor((freePermits * budgetMs) / pageMs), this.#slowStartLimit(now), maxPartitionsPerClaim));
     }
     keepsIdlePartitions(now) {
         return now >= this.#keepsNoneUntil;

@@ -25,7 +25,7 @@ export async function checkDeadLetterTopic(server, topic, signal) {
  * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
  * partition for ever. So the second has only them and the record key, and the third is as short as can be.
  */
-export function deadLetters(topic, record, origin, consumer, error) {
+export function deadLetterVariants(topic, record, origin, consumer, error) {
     const { keyBase64, value, valueText, valueBase64, contentType } = record;
     const key = keyBase64 === undefined ? record.key : fromBase64(keyBase64);
     const added = { "oncelog-origin": origin, "oncelog-error": reasonOf(error, 1000), "oncelog-consumer": consumer };

@@ -2,7 +2,7 @@
 import { blamesContent, blamesProducer } from "../errors.js";
 import { GeneratorError } from "../generators.js";
 import { decodeCopy } from "../record.js";
-import { deadLetters, reasonOf } from "./dead_letters.js";
+import { deadLetterVariants, reasonOf } from "./dead_letters.js";
 const maxDelayMs = 60_000;
 const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${offset}`;
 /**
@@ -12,14 +12,14 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
  * place of a function stops them at once.
  */
-export function countFailure(of, { partition, record, attempt, error, shed }) {
-    const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
-    const { retryDelayMs } = of;
+export function countFailure(job, { partition, record, attempt, error, shed }) {
+    const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
+    const { retryDelayMs } = job;
     if (error instanceof GeneratorError) {
-        of.fail(error);
+        job.fail(error);
         return { delayMs: retryDelayMs };
     }
-    const origin = originOf(of, partition, record);
+    const origin = originOf(job, partition, record);
     if (onError)
         onError(error, decodeCopy(partition, record, raw), attempt);
     else
@@ -28,26 +28,26 @@ export function countFailure(of, { partition, record, attempt, error, shed }) {
     const delayMs = delay * (0.8 + 0.4 * Math.random());
     const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
     if ((attempt > 1 || givesUp) && blamesProducer(error)) {
-        of.fail(error);
+        job.fail(error);
         return { delayMs };
     }
     if (!givesUp)
         return { delayMs };
-    return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
+    return { delayMs, variants: deadLetterVariants(deadLetterTopic, record, origin, job.consumer, error) };
 }
 /** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
-export function logStoredLetter(of, { partition, record, attempt, error }) {
-    const [origin, reason] = [originOf(of, partition, record), reasonOf(error, 1000)];
-    console.warn(`${origin}: the record has become a dead letter in the topic ${of.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
+export function logStoredDeadLetter(job, { partition, record, attempt, error }) {
+    const [origin, reason] = [originOf(job, partition, record), reasonOf(error, 1000)];
+    console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
 /** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
-export async function storeLetter(letters, store) {
+export async function storeFirstAcceptedVariant(variants, store) {
     try {
-        return await store(letters.slice(0, 1));
+        return await store(variants.slice(0, 1));
     }
     catch (error) {
-        if (!blamesContent(error) || letters.length === 1)
+        if (!blamesContent(error) || variants.length === 1)
             throw error;
-        return storeLetter(letters.slice(1), store);
+        return storeFirstAcceptedVariant(variants.slice(1), store);
     }
 }

@@ -10,8 +10,8 @@ export const generationsOf = (leases) => leases.map(({ generation }) => generati
 /** Tells whether a request has reached a server before oncelog 0.15, as it can after a downgrade or among mixed gateways. */
 export const refusesReleaseField = (error) => error instanceof OncelogError &&
     (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
-export class Members {
-    #of;
+export class MemberNames {
+    #job;
     #workerName;
     #held;
     #send;
@@ -25,8 +25,8 @@ export class Members {
     #hasClaimed = false;
     #isReleaseScheduled = false;
     #retryTimer;
-    constructor(of, workerName, held, send) {
-        this.#of = of;
+    constructor(job, workerName, held, send) {
+        this.#job = job;
         this.#workerName = workerName;
         this.#held = held;
         this.#send = send;
@@ -108,7 +108,7 @@ export class Members {
                 return;
             requeue();
             if (fields.release && refusesReleaseField(attempt.error)) {
-                this.#of.releasesByGeneration = false;
+                this.#job.releasesByGeneration = false;
                 return this.#releaseNow();
             }
             this.#retryTimer ??= setTimeout(() => {
@@ -120,7 +120,7 @@ export class Members {
     }
     /** Returns the names that can be released now. For an older server, it first replaces the pending leases with their names. */
     #releasableNames() {
-        if (!this.#of.releasesByGeneration) {
+        if (!this.#job.releasesByGeneration) {
             for (const { member } of this.#leasesToRelease.splice(0))
                 this.releaseName(member);
         }

@@ -19,8 +19,8 @@ export const pageOf = (lease, { records, nextOffset }) => ({
     at: performance.now(),
 });
 /** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
-export async function readPage(of, lease, read) {
-    const { server, topic, claim } = of;
+export async function readPage(job, lease, read) {
+    const { server, topic, claim } = job;
     const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -38,7 +38,7 @@ export async function readPage(of, lease, read) {
         if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
             // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
             if (lease.cursor !== within)
-                return readPage(of, lease, read);
+                return readPage(job, lease, read);
             lease.cursor = { text: cursor, offset: nextOffset };
         }
         if (waitMs > 0 && nextOffset <= from && !closed)
@@ -47,7 +47,7 @@ export async function readPage(of, lease, read) {
     }
     catch (error) {
         if (isTopicChange(error))
-            lease.lose(error);
+            lease.markLost(error);
         if (!hasCode(error, "records-trimmed"))
             throw error;
         return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
@@ -56,18 +56,18 @@ export async function readPage(of, lease, read) {
 /** Returns the index of a page's first record from an offset on. */
 export const indexOf = ({ records }, offset) => search(records, (record) => record.offset >= offset);
 /** The pages of a window. */
-export class Pages {
+export class PageCache {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
-    #of;
+    #job;
     #lease;
     #signal;
     /** Newest first. */
     #kept = [];
     /** The reads for records that are about to start, with the offsets that they may bring. */
     #loading = new Set();
-    constructor(of, lease, signal) {
-        this.#of = of;
+    constructor(job, lease, signal) {
+        this.#job = job;
         this.#lease = lease;
         this.#signal = signal;
     }
@@ -98,7 +98,7 @@ export class Pages {
         return record?.offset === offset ? record : undefined;
     }
     async read(from, limit, waitMs = 0) {
-        const page = await readPage(this.#of, this.#lease, { from, limit, waitMs, signal: this.#signal });
+        const page = await readPage(this.#job, this.#lease, { from, limit, waitMs, signal: this.#signal });
         if (page.trimmed)
             this.earliest = Math.max(this.earliest, page.nextOffset);
         return page;

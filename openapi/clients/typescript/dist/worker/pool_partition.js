@@ -4,9 +4,9 @@ import { decodeCopy, keyByteString } from "../record.js";
 import { onAbort, reasonOf } from "../runtime/abort.js";
 import { pause } from "../server.js";
 import { claimWaitMs } from "./claim.js";
-import { Bell } from "./condition.js";
-import { countFailure, logStoredLetter } from "./failures.js";
-import { indexOf, isTopicChange, Pages, pageOf, pageRecords } from "./pages.js";
+import { Condition } from "./condition.js";
+import { countFailure, logStoredDeadLetter } from "./failures.js";
+import { indexOf, isTopicChange, PageCache, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
 import { Window } from "./window.js";
 /** The time between two attempts while the window is braked. */
@@ -14,26 +14,26 @@ const brakeMs = 1_000;
 /** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
 const waryMs = 64;
 /** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
-const readOnDelayMs = 20;
-export class Partition {
+const nextReadDelayMs = 20;
+export class PoolPartition {
     lease;
     window;
     pages;
     calls = new Set();
     /** When it was claimed, until its first call begins. */
     unstartedSince = performance.now();
-    unsaved = 0;
-    savedAt = 0;
+    uncommitted = 0;
+    committedAt = 0;
     /** It starts nothing more, and is given back when its calls have ended. */
     draining = false;
-    #holder;
-    #bell = new Bell();
+    #pool;
+    #condition = new Condition();
     /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
     #leaving = new AbortController();
     /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
     #oldCalls = new Map();
     /** The dead letters that are not stored yet. */
-    #letters = 0;
+    #pendingDeadLetters = 0;
     /** The read that is under way, unless it waits for new records. */
     #reading;
     #atEnd = false;
@@ -43,17 +43,17 @@ export class Partition {
     #brakeTimer = false;
     /** Records that retention has deleted, and that have not been reported. */
     #trimmed = 0;
-    constructor(holder, { lease, claim, atEnd }, oldCalls) {
-        const { of, leases } = holder;
-        this.#holder = holder;
+    constructor(pool, { lease, claim, atEnd }, oldCalls) {
+        const { job, claims } = pool;
+        this.#pool = pool;
         this.lease = lease;
-        this.window = new Window(lease.position, parseRanges(claim.done), of.maxDoneRanges ?? 500);
-        this.pages = new Pages(of, lease, this.#leaving.signal);
+        this.window = new Window(lease.position, parseRanges(claim.done), job.maxDoneRanges ?? 500);
+        this.pages = new PageCache(job, lease, this.#leaving.signal);
         for (const { id, ended } of oldCalls) {
             this.#oldCalls.set(id, ended);
             ended.then(() => this.#oldCalls.delete(id));
         }
-        this.#add(this.pages.keep({ ...pageOf(lease, claim), atEnd: atEnd && !leases.keepsIdle }));
+        this.#add(this.pages.keep({ ...pageOf(lease, claim), atEnd: atEnd && !claims.keepsIdle }));
         lease.onLost = () => this.leave();
     }
     get leaving() {
@@ -73,33 +73,33 @@ export class Partition {
     }
     /** Holds the partition until it is given back, and its calls have ended. */
     async run() {
-        const { of, leases, saver } = this.#holder;
+        const { job, claims, committer } = this.#pool;
         const { lease, calls } = this;
-        const unlisten = onAbort(of.stop, () => this.leave());
-        const reading = this.#readOn().catch((error) => this.#failWith(error));
-        const isQuiet = () => calls.size === 0 && this.#letters === 0;
-        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor || !leases.keepsIdle));
-        await this.#bell.until(() => lease.lost !== undefined || (isQuiet() && isDone()));
+        const unlisten = onAbort(job.stop, () => this.leave());
+        const reading = this.#readLoop().catch((error) => this.#failWith(error));
+        const isQuiet = () => calls.size === 0 && this.#pendingDeadLetters === 0;
+        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor || !claims.keepsIdle));
+        await this.#condition.waitUntil(() => lease.lost !== undefined || (isQuiet() && isDone()));
         this.leave();
         unlisten();
-        await this.#bell.until(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+        await this.#condition.waitUntil(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
         if (!lease.lost)
-            await saver.now(this);
+            await committer.commitAndWait(this);
         try {
-            leases.giveBack(lease, this.unsaved > 0 || !isQuiet());
+            claims.endLease(lease, this.uncommitted > 0 || !isQuiet());
             this.reportTrimmed();
         }
         finally {
-            await Promise.all([reading, this.#bell.until(isQuiet)]);
+            await Promise.all([reading, this.#condition.waitUntil(isQuiet)]);
         }
     }
     /** Starts an attempt if a record is ready for one. */
     start(mayRetry) {
-        while (this.active && this.unsaved < this.#holder.of.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+        while (this.active && this.uncommitted < this.#pool.job.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
             const taken = this.window.take(mayRetry);
             const id = taken.key ?? -1 - taken.offset;
             const oldCall = this.#oldCalls.get(id);
-            this.#bell.ring(); // it may have been the last that was ready
+            this.#condition.notify(); // it may have been the last that was ready
             if (!oldCall)
                 return this.#call(taken, id);
             this.window.postpone(taken.offset);
@@ -110,18 +110,18 @@ export class Partition {
     /** Begins a drain, or calls it off. */
     drain(draining) {
         this.draining = draining;
-        this.#bell.ring();
+        this.#condition.notify();
     }
     /** Starts nothing more, and gives the partition back when its calls have ended. */
     leave() {
         this.#leaving.abort();
-        this.#bell.ring();
+        this.#condition.notify();
     }
     reportTrimmed() {
         const trimmed = this.#trimmed;
         this.#trimmed = 0;
         if (trimmed > 0)
-            this.#holder.of.onTrimmed(this.lease.partition, trimmed);
+            this.#pool.job.onTrimmed(this.lease.partition, trimmed);
     }
     #call(taken, id) {
         this.#lastStart = performance.now();
@@ -130,7 +130,7 @@ export class Partition {
             .catch((error) => this.#failWith(error))
             .then(() => {
             this.calls.delete(call);
-            this.#bell.ring();
+            this.#condition.notify();
         });
         const call = { id, retry: taken.failures > 0, began: this.#lastStart, ended };
         this.calls.add(call);
@@ -138,18 +138,18 @@ export class Partition {
     }
     async #attempt(taken) {
         const { offset, failures } = taken;
-        const { of, saver } = this.#holder;
+        const { job, committer } = this.#pool;
         const record = await this.pages.record(taken);
         if (this.leaving)
             return;
         if (record) {
             try {
-                await of.handle(decodeCopy(this.lease.partition, record, of.options.raw));
+                await job.handle(decodeCopy(this.lease.partition, record, job.options.raw));
             }
             catch (error) {
                 return this.#retryOrGiveUp(record, failures + 1, error);
             }
-            this.unsaved++;
+            this.uncommitted++;
         }
         else {
             if (offset < this.pages.earliest)
@@ -157,24 +157,24 @@ export class Partition {
             this.#lastStart = -Infinity; // that was no attempt
         }
         this.window.finish(offset, record !== undefined);
-        if (this.unsaved >= of.maxRecords / 2)
-            saver.hurry(this); // before the bound holds up any record
+        if (this.uncommitted >= job.maxRecords / 2)
+            committer.commitNow(this); // before the bound holds up any record
         else
-            saver.soon(this);
+            committer.commitSoon(this);
     }
     async #retryOrGiveUp(record, attempt, error) {
-        const { of, saver } = this.#holder;
+        const { job, committer } = this.#pool;
         const { offset } = record;
         this.window.fail(offset);
         this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
         if (this.#reading && this.window.isHopeless(offset))
             await this.#reading; // only then is it known whether the window is full
         const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
-        const { delayMs, letters } = countFailure(of, failure);
-        if (!letters)
+        const { delayMs, variants } = countFailure(job, failure);
+        if (!variants)
             return this.#retryLater(offset, delayMs, error);
-        const stored = this.#giveUp(failure, letters, delayMs);
-        if (saver.isBehind)
+        const stored = this.#giveUp(failure, variants, delayMs);
+        if (committer.isBehind)
             await stored; // otherwise its place is free for another record meanwhile
     }
     #retryLater(offset, delayMs, error) {
@@ -187,47 +187,47 @@ export class Partition {
             this.#wake(offset);
         });
     }
-    async #giveUp(failure, letters, delayMs) {
-        const { of, saver, offer } = this.#holder;
+    async #giveUp(failure, variants, delayMs) {
+        const { job, committer, startReadyCalls } = this.#pool;
         const { offset } = failure.record;
-        this.#letters++;
-        if (await saver.giveUp(this, offset, letters)) {
-            logStoredLetter(of, failure);
+        this.#pendingDeadLetters++;
+        if (await committer.storeDeadLetter(this, offset, variants)) {
+            logStoredDeadLetter(job, failure);
             this.window.giveUp(offset);
-            saver.soon(this);
+            committer.commitSoon(this);
         }
         else
             this.#after(delayMs, () => this.#wake(offset));
-        this.#letters--;
-        this.#bell.ring();
-        offer();
+        this.#pendingDeadLetters--;
+        this.#condition.notify();
+        startReadyCalls();
     }
     #wake(offset) {
         this.window.wake(offset);
-        this.#holder.offer();
+        this.#pool.startReadyCalls();
     }
     /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
-    async #readOn() {
+    async #readLoop() {
         const { window, pages } = this;
-        const { saver, offer } = this.#holder;
+        const { committer, startReadyCalls } = this.#pool;
         const needsRecords = () => !window.canTake(false);
         if (this.#atEnd)
-            await this.#bell.until(() => this.leaving, readOnDelayMs);
+            await this.#condition.waitUntil(() => this.leaving, nextReadDelayMs);
         while (!this.#closed) {
-            await this.#bell.until(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
+            await this.#condition.waitUntil(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
             if (this.leaving)
                 return;
             const [kept, { position }] = [pages.find(window.next), window];
             const fits = this.#add(kept ?? pages.keep(await this.#read()));
             if (window.position !== position && window.length === 0)
-                saver.soon(this); // it has passed erased records
-            this.#bell.ring();
-            offer();
+                committer.commitSoon(this); // it has passed erased records
+            this.#condition.notify();
+            startReadyCalls();
             const { length } = window;
             if (!fits)
-                await this.#bell.until(() => this.leaving || window.length < length);
+                await this.#condition.waitUntil(() => this.leaving || window.length < length);
             else if (!kept && !this.#atEnd)
-                await this.#bell.until(() => this.leaving || needsRecords(), waryMs);
+                await this.#condition.waitUntil(() => this.leaving || needsRecords(), waryMs);
         }
     }
     async #read() {
@@ -247,7 +247,7 @@ export class Partition {
         for (let i = indexOf(page, window.next); fits && i < records.length; i++) {
             const record = records[i];
             const key = keyByteString(record);
-            fits = window.add(record.offset, key === undefined ? undefined : this.#holder.hash(key));
+            fits = window.add(record.offset, key === undefined ? undefined : this.#pool.hash(key));
         }
         if (fits)
             window.pass(nextOffset);
@@ -261,7 +261,7 @@ export class Partition {
             this.#brakeTimer = true;
             this.#after(waitMs, () => {
                 this.#brakeTimer = false;
-                this.#holder.offer();
+                this.#pool.startReadyCalls();
             });
         }
         return waitMs > 0;
@@ -274,6 +274,6 @@ export class Partition {
         if (this.leaving && error === reasonOf(this.#leaving.signal))
             return; // a read that is no longer needed
         if (!isTopicChange(error))
-            this.#holder.of.fail(error); // a change has only ended the lease
+            this.#pool.job.fail(error); // a change has only ended the lease
     }
 }

@@ -6,93 +6,93 @@ import { splitForTransactions } from "./transaction_size.js";
  * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
  * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
  */
-export async function commitRound(of, commits, round) {
-    const turns = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
-    const before = turns.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
-    const groups = await splitForTransactions(of, turns);
-    await finishAll(groups.map((group) => ("alone" in group ? commitTurn(of, commits, group.alone, group.counts) : commitTurns(of, commits, group.together))));
+export async function commitRound(job, commits, round) {
+    const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+    const before = batches.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
+    const groups = await splitForTransactions(job, batches);
+    await finishAll(groups.map((group) => ("alone" in group ? commitBatch(job, commits, group.alone, group.counts) : commitBatches(job, commits, group.together))));
     for (const { lease, page, calls, fetched } of before) {
         if (!lease.lost)
-            of.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
+            job.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
     }
 }
 /** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
-async function commitTurns(of, commits, all) {
-    let turns = all;
-    for (let refusals = 1; turns.length > 1; refusals++) {
-        const refusal = await commitTogether(commits, turns);
+async function commitBatches(job, commits, all) {
+    let batches = all;
+    for (let refusals = 1; batches.length > 1; refusals++) {
+        const refusal = await commitTogether(commits, batches);
         if (!refusal)
             return;
-        if (!(await commits.endFencedLeases(turns, refusal, refusals))) {
-            const half = turns.length >> 1;
-            return finishAll([turns.slice(0, half), turns.slice(half)].map((some) => commitTurns(of, commits, some)));
+        if (!(await commits.endFencedLeases(batches, refusal, refusals))) {
+            const half = batches.length >> 1;
+            return finishAll([batches.slice(0, half), batches.slice(half)].map((some) => commitBatches(job, commits, some)));
         }
-        turns = turns.filter(({ lease }) => !lease.lost);
+        batches = batches.filter(({ lease }) => !lease.lost);
     }
-    if (turns[0])
-        await commitTurn(of, commits, turns[0], [turns[0].results.length]);
+    if (batches[0])
+        await commitBatch(job, commits, batches[0], [batches[0].results.length]);
 }
 /** Commits a turn in order, with `counts` records in each transaction. */
-async function commitTurn(of, commits, turn, counts) {
+async function commitBatch(job, commits, batch, counts) {
     try {
         for (const count of counts)
-            await commitInHalves(commits, turn, count);
+            await commitInHalves(commits, batch, count);
     }
     catch (error) {
-        const isBadResult = turn.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
-        if (!isBadResult || of.options.deadLetterTopic === undefined)
+        const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
+        if (!isBadResult || job.options.deadLetterTopic === undefined)
             throw error;
-        turn.failure = { error };
-        turn.results = [];
+        batch.failure = { error };
+        batch.results = [];
     }
 }
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
 const blamesResultTopic = (error) => hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
 /** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
-export async function commitInHalves(commits, turn, count) {
-    if (turn.lease.lost)
+export async function commitInHalves(commits, batch, count) {
+    if (batch.lease.lost)
         return;
     try {
-        const failure = await commit(commits, [turn], count);
+        const failure = await commit(commits, [batch], count);
         if (failure)
-            turn.lease.lose(failure); // the next claim shows what is committed, and fences attempts that are still under way
+            batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still under way
     }
     catch (error) {
         if (count <= 1)
             throw error;
         const half = count >> 1;
-        await commitInHalves(commits, turn, half);
-        await commitInHalves(commits, turn, count - half);
+        await commitInHalves(commits, batch, half);
+        await commitInHalves(commits, batch, count - half);
     }
 }
 /** Returns the server's refusal, if any. */
-async function commitTogether(commits, turns) {
-    const failure = await commit(commits, turns, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
+async function commitTogether(commits, batches) {
+    const failure = await commit(commits, batches, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
     if (isRefusal(failure))
         return failure;
     // It may yet be stored, so smaller transactions could store the same results again.
     if (failure)
-        for (const { lease } of turns)
-            lease.lose(failure);
+        for (const { lease } of batches)
+            lease.markLost(failure);
     return undefined;
 }
 /** Commits up to `count` records of each turn. Returns the error of a transaction that a new claim would fix. */
-async function commit(commits, turns, count) {
-    const parts = turns.map(({ lease, page, results }) => {
-        const share = results.slice(0, count);
-        return { lease, nextOffset: page.records[share.length]?.offset ?? page.nextOffset, done: [], records: share.flat() };
+async function commit(commits, batches, count) {
+    const partitionCommits = batches.map(({ lease, page, results }) => {
+        const included = results.slice(0, count);
+        return { lease, nextOffset: page.records[included.length]?.offset ?? page.nextOffset, done: [], records: included.flat() };
     });
-    if (parts.some(({ records }) => records.length > 0)) {
-        const failure = await commits.transact(parts);
+    if (partitionCommits.some(({ records }) => records.length > 0)) {
+        const failure = await commits.transact(partitionCommits);
         if (failure)
             return failure;
     }
     else
-        await commits.commit(parts);
-    for (const turn of turns.filter(({ lease }) => !lease.lost)) {
-        const committed = turn.results.splice(0, count);
-        turn.page.records = turn.page.records.slice(committed.length);
-        turn.failures = 0;
+        await commits.commit(partitionCommits);
+    for (const batch of batches.filter(({ lease }) => !lease.lost)) {
+        const committed = batch.results.splice(0, count);
+        batch.page.records = batch.page.records.slice(committed.length);
+        batch.failures = 0;
     }
     return undefined;
 }

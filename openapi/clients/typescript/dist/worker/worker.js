@@ -1,7 +1,7 @@
 // Workers: they call a handler for each record of a consumer, and commit what is done. This file starts them.
 import { invalid } from "../errors.js";
 import { randomName } from "../json.js";
-import { askLimits } from "../limits.js";
+import { fetchLimits } from "../limits.js";
 import { copyOptions } from "../options.js";
 import { startText } from "../reader.js";
 import { onAbort } from "../runtime/abort.js";
@@ -12,8 +12,8 @@ import { WriteTimes } from "./claim_policy.js";
 import { checkDeadLetterTopic } from "./dead_letters.js";
 import { retainedOptions } from "./job.js";
 import { PageLimits } from "./page_limits.js";
-import { ConcurrentWorker } from "./pool.js";
-import { SerialWorker } from "./serial.js";
+import { PoolDispatcher } from "./pool.js";
+import { SerialDispatcher } from "./serial.js";
 const maxConcurrency = 256;
 /** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
 export async function runWorkers(target, handle, options) {
@@ -34,7 +34,7 @@ export async function runWorkers(target, handle, options) {
         throw invalid("the dead-letter topic must differ from the topic that the worker reads");
     const halt = new AbortController();
     const errors = [];
-    const subscription = {
+    const job = {
         ...target,
         topic,
         consumer,
@@ -58,18 +58,18 @@ export async function runWorkers(target, handle, options) {
             ((partition, { message }) => console.warn(`${topic}, partition ${partition}: a commit was not confirmed, so records may come again: ${message}`)),
     };
     const work = async () => {
-        await prepare(subscription, target.transforms);
+        await prepare(job, target.transforms);
         const running = Array.from({ length: workers }, (_, n) => {
             const name = `${member}-${n}`;
-            return (concurrency > 1 ? new ConcurrentWorker(subscription, name, concurrency) : new SerialWorker(subscription, name)).run();
+            return (concurrency > 1 ? new PoolDispatcher(job, name, concurrency) : new SerialDispatcher(job, name)).run();
         });
         await Promise.all(running);
         if (errors.length > 0)
             throw errors[0];
     };
     if (!signal)
-        return untilInterrupt(work, subscription.halt);
-    const unlisten = onAbort(signal, subscription.halt);
+        return untilInterrupt(work, job.halt);
+    const unlisten = onAbort(signal, job.halt);
     return work().finally(unlisten);
 }
 function checkConcurrency(concurrency, workers, transforms) {
@@ -84,25 +84,25 @@ function checkConcurrency(concurrency, workers, transforms) {
         throw invalid("concurrency cannot be combined with several workers; it already covers all partitions");
 }
 /** Asks the server what the workers have to know before their first claim. */
-async function prepare(of, transforms) {
-    const { server, claim, stop } = of;
-    const { concurrency = 1, deadLetterTopic } = of.options;
+async function prepare(job, transforms) {
+    const { server, claim, stop } = job;
+    const { concurrency = 1, deadLetterTopic } = job.options;
     try {
         if (deadLetterTopic !== undefined)
             await checkDeadLetterTopic(server, deadLetterTopic, stop);
-        const limits = await askLimits(server, Infinity, stop);
+        const limits = await fetchLimits(server, Infinity, stop);
         if (concurrency > 1)
             limits.require("done", "concurrency", "0.7");
         // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
         // Every server that releases by generation accepts it.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
-        of.onGateway = limits.isGateway;
-        of.takesPositions = limits.takesPositions;
-        of.releasesByGeneration = limits.releasesByGeneration;
-        of.commitsWithin = limits.commitsWithin;
-        of.maxDoneRanges = limits.maxDoneRanges;
-        await warnOfIdleWorkers(of, transforms);
+        job.onGateway = limits.isGateway;
+        job.takesPositions = limits.takesPositions;
+        job.releasesByGeneration = limits.releasesByGeneration;
+        job.commitsWithin = limits.commitsWithin;
+        job.maxDoneRanges = limits.maxDoneRanges;
+        await warnOfIdleWorkers(job, transforms);
     }
     catch (error) {
         if (!stop.aborted)
@@ -113,10 +113,10 @@ async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 }
     if (workers <= 1)
         return;
     const request = { member: "partitions", deadline: Infinity, signal: stop };
-    const about = await server.call("GET", path("topics", topic), request).catch(() => { }); // the claim says what is wrong
-    if (!about || workers <= about.partitions)
+    const described = await server.call("GET", path("topics", topic), request).catch(() => { }); // the claim says what is wrong
+    if (!described || workers <= described.partitions)
         return;
-    const { partitions } = about;
+    const { partitions } = described;
     const advice = transforms
         ? "transform handles one record of a partition at a time, and concurrency is only for work"
         : "to handle several records of a partition at once, use concurrency instead of workers";

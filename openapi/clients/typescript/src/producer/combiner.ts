@@ -8,7 +8,7 @@ import { type Attempt, blamesARecord, type Request, type Schemas, type Server } 
 import { AppendsRoute } from "./combiner_route.js";
 import { gather, handlePendingEvents } from "./gather.js";
 
-export type Stored = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
 
 /** A batch that has its sequence numbers. */
 export interface NumberedBatch {
@@ -22,9 +22,9 @@ export interface NumberedBatch {
 }
 
 /** A batch that waits for the result of its first attempt. */
-interface Item {
+interface CombinedBatch {
   batch: NumberedBatch;
-  settle(result: Attempt<Stored> | Promise<Attempt<Stored>>): void;
+  complete(result: Attempt<BatchAck> | Promise<Attempt<BatchAck>>): void;
 }
 
 /** Fewer partitions gain little from sharing a request, and so are better off without sharing its failures. */
@@ -43,7 +43,7 @@ export class Combiner {
   readonly #server: Server;
   readonly #route: AppendsRoute;
   /** The batches that have not been sent yet, by the URL of their partition. */
-  readonly #gathered = new Map<string, Item>();
+  readonly #gathered = new Map<string, CombinedBatch>();
   /** The number of partitions with a small batch whose first attempt has not ended. */
   #busyPartitions = 0;
 
@@ -53,17 +53,17 @@ export class Combiner {
   }
 
   /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
-  attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<Stored>> {
+  attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<BatchAck>> {
     // A batch that overtook its predecessor would arrive out of order, so the predecessor leaves first.
     const predecessor = this.#gathered.get(batch.url);
     this.#gathered.delete(batch.url);
-    predecessor?.settle(this.#sendAlone(predecessor.batch));
+    predecessor?.complete(this.#sendAlone(predecessor.batch));
 
     const isCandidate = mayCombine && this.#server.offersAppends && batch.request.body.length <= maxBatchChars;
     if (!isCandidate) return this.#sendAlone(batch);
 
     this.#busyPartitions++;
-    const result = new Promise<Attempt<Stored>>((settle) => this.#gathered.set(batch.url, { batch, settle }));
+    const result = new Promise<Attempt<BatchAck>>((complete) => this.#gathered.set(batch.url, { batch, complete }));
     if (this.#gathered.size === 1) void this.#gatherAndSend();
     return result.finally(() => this.#busyPartitions--);
   }
@@ -88,51 +88,51 @@ export class Combiner {
     }
   }
 
-  async #sendCombined(items: Item[], body: string): Promise<void> {
+  async #sendCombined(items: CombinedBatch[], body: string): Promise<void> {
     const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
     const result = await this.#server.attempt<{ appends: unknown }>("POST", "/appends", request);
 
     const acks = "answer" in result ? result.answer.appends : undefined;
     if (acknowledgeAll(acks, items)) {
       this.#route.noteSuccess();
-      for (const [index, answer] of acks.entries()) items[index]?.settle({ answer });
+      for (const [index, answer] of acks.entries()) items[index]?.complete({ answer });
       return;
     }
 
     const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
     this.#route.noteFailure(error);
-    for (const [index, { batch, settle }] of items.entries()) {
+    for (const [index, { batch, complete }] of items.entries()) {
       const answer = findPartialAck(error, batch);
       if (answer) {
-        settle({ answer });
+        complete({ answer });
         continue;
       }
 
       const outcome = provesNotApplied(error, index) ? "not-applied" : "unknown";
-      settle(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
+      complete(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
     }
   }
 
   /** Gets a batch a response of its own, because the failure of a combined request may concern another batch, or the route. */
-  async #resendAlone(batch: NumberedBatch, combinedOutcome: OncelogError["outcome"]): Promise<Attempt<Stored>> {
+  async #resendAlone(batch: NumberedBatch, combinedOutcome: OncelogError["outcome"]): Promise<Attempt<BatchAck>> {
     const result = await this.#sendAlone(batch);
     // After "not-applied", the lane may send the records under new numbers, although the combined request has stored them.
     if ("error" in result && isRefusal(result.error) && !blamesARecord(result.error)) result.error.outcome = combinedOutcome;
     return result;
   }
 
-  #sendEachAlone(items: Item[]): void {
-    for (const { batch, settle } of items) settle(this.#sendAlone(batch));
+  #sendEachAlone(items: CombinedBatch[]): void {
+    for (const { batch, complete } of items) complete(this.#sendAlone(batch));
   }
 
-  #sendAlone({ url, request }: NumberedBatch): Promise<Attempt<Stored>> {
+  #sendAlone({ url, request }: NumberedBatch): Promise<Attempt<BatchAck>> {
     return this.#server.attempt("POST", url, request);
   }
 }
 
 /** Divides batches into requests that keep to the limits. */
-function packRequests(gathered: Item[]): { items: Item[]; body: string }[] {
-  const requests: { items: Item[]; encoded: string[]; bytes: number }[] = [];
+function packRequests(gathered: CombinedBatch[]): { items: CombinedBatch[]; body: string }[] {
+  const requests: { items: CombinedBatch[]; encoded: string[]; bytes: number }[] = [];
   for (const item of gathered) {
     const json = encodeItem(item.batch);
     const bytes = encoder.encode(json).length + ",".length;
@@ -155,7 +155,7 @@ function encodeItem({ topic, partition, request: { body, bookmark } }: NumberedB
 }
 
 /** Checks a response against its request. A misconfigured cache or proxy can return one that belongs to another request. */
-function acknowledgeAll(acks: unknown, items: Item[]): acks is Stored[] {
+function acknowledgeAll(acks: unknown, items: CombinedBatch[]): acks is BatchAck[] {
   return Array.isArray(acks) && acks.length === items.length && items.every(({ batch }, index) => acknowledges(acks[index], batch));
 }
 
@@ -167,7 +167,7 @@ function acknowledges(ack: Partial<Schemas["AppendResponse"]> | null, { topic, p
 }
 
 /** Returns the acknowledgement of a batch that the server has stored although others in its request have failed. */
-function findPartialAck(error: unknown, batch: NumberedBatch): Stored | undefined {
+function findPartialAck(error: unknown, batch: NumberedBatch): BatchAck | undefined {
   const acks = error instanceof OncelogError ? error.problem?.acks : undefined;
   return Array.isArray(acks) ? acks.find((ack) => acknowledges(ack, batch)) : undefined;
 }

@@ -9,7 +9,7 @@
 // partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
 import { hasAnyCode, hasCode, isRefusal, OncelogError } from "../errors.js";
 import type { Attempt, FenceHeader, Schemas, Server } from "../server.js";
-import { type Identities, needsNewId, RestoreDetector } from "./producer_id.js";
+import { newIdCodes, type ProducerIds, RestoreDetector } from "./producer_id.js";
 
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
 const usualMaxIds = 8;
@@ -17,7 +17,7 @@ const maxIds = 64;
 /** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
 /** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
-const maxWaitShare = 0.9;
+const maxWaitFraction = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
@@ -32,13 +32,13 @@ interface PooledId {
 }
 
 /** An id and an epoch that one call may use. */
-interface Loan {
+interface ReservedId {
   id: PooledId;
   epoch: number;
 }
 
 /** Ends a call's wait. Without a loan, the call uses a random key. */
-type Waiter = (loan?: Loan) => void;
+type Waiter = (reserved?: ReservedId) => void;
 
 /** The calls that wait for an id in one partition. */
 interface Queue {
@@ -54,7 +54,7 @@ function isBriefThrottling(attempt: Attempt<unknown>): boolean {
 
 export class IdPool {
   readonly #server: Server;
-  readonly #sendIds: Identities;
+  readonly #sendIds: ProducerIds;
   readonly #ids = new Set<PooledId>();
   /** By the URL of the partition, only while calls wait in it. */
   readonly #waiting = new Map<string, Queue>();
@@ -66,7 +66,7 @@ export class IdPool {
   #growthFailure: string | undefined;
   #hasWarned = false;
 
-  constructor(server: Server, sendIds: Identities) {
+  constructor(server: Server, sendIds: ProducerIds) {
     this.#server = server;
     this.#sendIds = sendIds;
   }
@@ -79,28 +79,28 @@ export class IdPool {
     if (this.#restores.check()) this.#ids.clear();
     this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
 
-    const loan = this.#borrow(url) ?? (await this.#waitForId(url, deadline));
-    if (!loan) return undefined;
+    const reserved = this.#reserve(url) ?? (await this.#waitForId(url, deadline));
+    if (!reserved) return undefined;
 
-    const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
+    const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
     try {
       const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
       this.#noteSuccess(url);
       return ack;
     } catch (error) {
-      if (!hasAnyCode(error, needsNewId)) throw error;
+      if (!hasAnyCode(error, newIdCodes)) throw error;
       this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
       if (!isRefusal(error)) throw error;
       return undefined;
     } finally {
-      loan.id.busyIn.delete(url);
-      this.#lendToWaiters(url);
+      reserved.id.busyIn.delete(url);
+      this.#assignToWaiters(url);
       void this.#grow();
     }
   }
 
   /** Takes an id that no other call is using in the partition, if there is one. */
-  #borrow(url: string): Loan | undefined {
+  #reserve(url: string): ReservedId | undefined {
     const id = [...this.#ids].find(({ busyIn }) => !busyIn.has(url));
     if (!id) return undefined;
 
@@ -109,18 +109,18 @@ export class IdPool {
     return { id, epoch: id.nextEpoch++ };
   }
 
-  #waitForId(url: string, deadline: number): Promise<Loan | undefined> {
+  #waitForId(url: string, deadline: number): Promise<ReservedId | undefined> {
     const began = performance.now();
-    const latestEnd = Math.min(began + maxWaitShare * (deadline - began), deadline - maxWaitMs);
+    const latestEnd = Math.min(began + maxWaitFraction * (deadline - began), deadline - maxWaitMs);
     const queue: Queue = this.#waiting.get(url) ?? { waiters: new Map(), lastSuccess: -Infinity };
     this.#waiting.set(url, queue);
 
     return new Promise((resolve) => {
-      const waiter: Waiter = (loan) => {
+      const waiter: Waiter = (reserved) => {
         clearTimeout(timer);
         queue.waiters.delete(waiter);
         if (queue.waiters.size === 0) this.#waiting.delete(url);
-        resolve(loan);
+        resolve(reserved);
       };
       const extendOrEndWait = (): void => {
         const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
@@ -140,11 +140,11 @@ export class IdPool {
     });
   }
 
-  #lendToWaiters(url: string): void {
+  #assignToWaiters(url: string): void {
     for (const [waiter] of this.#waiting.get(url)?.waiters ?? []) {
-      const loan = this.#borrow(url);
-      if (!loan) return;
-      waiter(loan);
+      const reserved = this.#reserve(url);
+      if (!reserved) return;
+      waiter(reserved);
     }
   }
 
@@ -166,7 +166,7 @@ export class IdPool {
     this.#isGrowing = true;
     while (this.#waiting.size > 0 && this.#ids.size < this.#sizeLimit && performance.now() >= this.#growthPausedUntil) {
       await this.#addId().catch((error: unknown) => this.#pauseGrowth(error));
-      for (const url of this.#waiting.keys()) this.#lendToWaiters(url);
+      for (const url of this.#waiting.keys()) this.#assignToWaiters(url);
     }
     this.#isGrowing = false;
     if (this.#ids.size > 0) return;

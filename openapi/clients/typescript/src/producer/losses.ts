@@ -2,10 +2,10 @@
 //
 // A producer without a name then goes on under a new id, so without a warning the program would never find out.
 import type { OncelogError } from "../errors.js";
-import type { Identity } from "./producer_id.js";
+import type { ProducerId } from "./producer_id.js";
 
 /** All lanes with the same producer id share its claim. */
-const reportedClaims = new WeakSet<Identity["claim"]>();
+const reportedClaims = new WeakSet<ProducerId["claim"]>();
 
 /** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
 export function countKeptRecords({ code, problem }: OncelogError, epoch: number, inKafka: boolean): number | undefined {
@@ -23,7 +23,7 @@ export function countKeptRecords({ code, problem }: OncelogError, epoch: number,
 }
 
 /** Warns once for each producer id, however many partitions are affected. */
-export function reportLoss({ claim }: Identity, topic: string, partition: number, records: number): void {
+export function reportLoss({ claim }: ProducerId, topic: string, partition: number, records: number): void {
   if (reportedClaims.has(claim)) return;
 
   reportedClaims.add(claim);

@@ -2,12 +2,12 @@
 import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "../errors.js";
 import { type Ack, encode, route, type SendOptions } from "../record.js";
 import type { Server } from "../server.js";
-import { deletedTopic, type LookupOptions, type Shape, type Topics } from "../topics.js";
-import type { Backlog, Sent } from "./buffer.js";
+import { deletedTopic, type LookupOptions, type TopicMetadata, type Topics } from "../topics.js";
+import type { PendingRecord, SendBuffer } from "./buffer.js";
 import { Combiner } from "./combiner.js";
-import { Lane, type Shared } from "./partition_sender.js";
-import type { Identities, Place } from "./producer_id.js";
-import { Resumer } from "./resume.js";
+import { PartitionSender, type SenderContext } from "./partition_sender.js";
+import type { Place, ProducerIds } from "./producer_id.js";
+import { RecordSkipper } from "./resume.js";
 
 export interface ProducerOptions {
   /**
@@ -25,60 +25,60 @@ export interface ProducerOptions {
 
 export class Producer {
   readonly #topics: Topics;
-  readonly #backlog: Backlog;
-  readonly #ids: Identities;
-  readonly #shared: Shared;
-  readonly #resumer: Resumer | undefined;
+  readonly #buffer: SendBuffer;
+  readonly #ids: ProducerIds;
+  readonly #context: SenderContext;
+  readonly #skipper: RecordSkipper | undefined;
   /** By topic and partition. */
-  readonly #lanes = new Map<string, Map<number, Lane>>();
+  readonly #senders = new Map<string, Map<number, PartitionSender>>();
   /** The records that wait for the description of their topic. */
-  readonly #unrouted = new Map<string, Sent[]>();
-  #turn = 0;
+  readonly #unrouted = new Map<string, PendingRecord[]>();
+  #roundRobin = 0;
   /** The program resumes or has called `place`, so no record may be missing. */
-  #counted: boolean;
+  #countsRecords: boolean;
   /** The error after which no more records are taken. */
   #failure: unknown;
   #closed = false;
   #hasWarnedOfKeys = false;
   #hasWarnedOfStop = false;
 
-  constructor(server: Server, topics: Topics, backlog: Backlog, ids: Identities, { producer: name, resume = false }: ProducerOptions) {
+  constructor(server: Server, topics: Topics, buffer: SendBuffer, ids: ProducerIds, { producer: name, resume = false }: ProducerOptions) {
     if (![false, true, "unchecked"].includes(resume)) throw invalid('resume must be true, false or "unchecked"');
     if (resume && !name) throw invalid('resume needs a named producer, as in { producer: "NAME", resume: true }');
 
     this.#topics = topics;
-    this.#backlog = backlog;
+    this.#buffer = buffer;
     this.#ids = ids;
-    this.#resumer = resume && name ? new Resumer(server, this.#ids, name, resume !== "unchecked") : undefined;
-    this.#counted = Boolean(resume);
-    const onStopped = (lane: Lane, error: unknown) => this.#noteStoppedLane(lane, error);
-    const onClosed = (lane: Lane) => {
-      this.#drop(lane);
-      return topics.forget(lane.topic);
+    this.#skipper = resume && name ? new RecordSkipper(server, this.#ids, name, resume !== "unchecked") : undefined;
+    this.#countsRecords = Boolean(resume);
+    const onStopped = (sender: PartitionSender, error: unknown) => this.#noteStoppedSender(sender, error);
+    const onClosed = (sender: PartitionSender) => {
+      this.#dropSender(sender);
+      return topics.forget(sender.topic);
     };
-    const explain = (lane: Lane, error: unknown) => this.#resumer?.explain(lane.topic, lane.partition, error) ?? error;
-    this.#shared = { server, combiner: new Combiner(server), topics, backlog, explain, ids: this.#ids, onStopped, onClosed };
+    const explain = (sender: PartitionSender, error: unknown) => this.#skipper?.explain(sender.topic, sender.partition, error) ?? error;
+    this.#context = { server, combiner: new Combiner(server), topics, buffer, explain, ids: this.#ids, onStopped, onClosed };
   }
 
   send(topic: string, value: unknown, options: SendOptions): Promise<Ack> {
     if (this.#closed) return Promise.reject(markStopped(invalid("the client is closed, so this record would not be stored")));
 
-    let sent: Sent;
+    let pending: PendingRecord;
     try {
       this.#throwIfStopped();
-      sent = this.#backlog.add(encode(topic, value, options));
+      pending = this.#buffer.add(encode(topic, value, options));
     } catch (error) {
       // Later records must not get its sequence.
-      if (this.#counted || (this.#ids.name && hasCode(error, "blocked"))) this.#stop(error);
-      this.#backlog.report(topic, error);
+      if (this.#countsRecords || (this.#ids.name && hasCode(error, "blocked"))) this.#stop(error);
+      this.#buffer.noteError(topic, error);
       return Promise.reject(error);
     }
     const earlier = this.#unrouted.get(topic);
-    const shape = (this.#resumer ?? this.#topics).peek(topic);
-    if (earlier) earlier.push(sent);
-    else if (shape) this.#route(sent, shape);
-    else void this.#routeLater(topic, [sent]);
-    return sent.outcome;
+    const metadata = (this.#skipper ?? this.#topics).peek(topic);
+    if (earlier) earlier.push(pending);
+    else if (metadata) this.#route(pending, metadata);
+    else void this.#routeLater(topic, [pending]);
+    return pending.result;
   }
 
   /** Refuses all further records. */
@@ -87,9 +87,9 @@ export class Producer {
     this.#warnOfStop("at all", failure);
   }
 
-  #noteStoppedLane({ topic, partition }: Lane, failure: unknown): void {
+  #noteStoppedSender({ topic, partition }: PartitionSender, failure: unknown): void {
     const isEndOfStream = hasCode(failure, "topic-closed");
-    if (this.#resumer) this.#stop(failure);
+    if (this.#skipper) this.#stop(failure);
     else if (!isEndOfStream) this.#warnOfStop(`to partition ${partition} of ${topic}, and perhaps to others,`, failure);
   }
 
@@ -107,7 +107,7 @@ export class Producer {
     if (!failure) return;
 
     // An error about the whole input keeps its code, whichever record gets it.
-    const concernsInput = this.#resumer && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
+    const concernsInput = this.#skipper && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
     throw concernsInput ? markStopped(failure) : stopped(failure);
   }
 
@@ -115,124 +115,124 @@ export class Producer {
   async close(): Promise<void> {
     this.#closed = true;
     try {
-      await this.#backlog.flush();
+      await this.#buffer.flush();
       await this.checkInputStored();
     } finally {
-      this.#resumer?.cancelExitWarning();
+      this.#skipper?.cancelExitWarning();
     }
   }
 
   /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
   async checkInputStored(topic?: string): Promise<void> {
-    if (!this.#resumer) return;
+    if (!this.#skipper) return;
     if (this.#failure) throw this.#failure;
-    await this.#resumer.checkComplete(topic);
+    await this.#skipper.checkComplete(topic);
   }
 
   /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
-  settle(topic: string): Promise<unknown[]> {
-    return this.#backlog.settle(topic);
+  flushTopic(topic: string): Promise<unknown[]> {
+    return this.#buffer.flushTopic(topic);
   }
 
   /** Forgets a topic once `end` has closed or deleted it. */
-  async ending<T>(topic: string, end: () => Promise<T>): Promise<T> {
-    const before = Array.from(this.#lanes.get(topic)?.values() ?? [], (lane) => ({ lane, place: lane.place }));
-    const answer = await end();
+  async endTopic<T>(topic: string, end: () => Promise<T>): Promise<T> {
+    const before = Array.from(this.#senders.get(topic)?.values() ?? [], (sender) => ({ sender, position: sender.position }));
+    const response = await end();
     await this.#topics.forget(topic);
-    this.#resumer?.forgetTopic(topic);
-    this.#ids.placesAreStale = true; // also without a lane: the claim may list records of earlier runs
+    this.#skipper?.forgetTopic(topic);
+    this.#ids.positionsAreStale = true; // also without a lane: the claim may list records of earlier runs
     // A lane that has stored more may have done so in a new topic, so its numbers have to go on.
-    for (const { lane, place } of before) if (lane.place === place && !lane.work) this.#drop(lane);
-    return answer;
+    for (const { sender, position } of before) if (sender.position === position && !sender.running) this.#dropSender(sender);
+    return response;
   }
 
-  #drop(lane: Lane): void {
-    const lanes = this.#lanes.get(lane.topic);
-    if (lanes?.get(lane.partition) !== lane) return;
-    lanes.delete(lane.partition);
-    if (lanes.size === 0) this.#lanes.delete(lane.topic);
-    this.#ids.placesAreStale = true;
+  #dropSender(sender: PartitionSender): void {
+    const senders = this.#senders.get(sender.topic);
+    if (senders?.get(sender.partition) !== sender) return;
+    senders.delete(sender.partition);
+    if (senders.size === 0) this.#senders.delete(sender.topic);
+    this.#ids.positionsAreStale = true;
   }
 
-  async #routeLater(topic: string, waiting: Sent[]): Promise<void> {
+  async #routeLater(topic: string, waiting: PendingRecord[]): Promise<void> {
     this.#unrouted.set(topic, waiting);
     try {
-      const shape = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
-      if (this.#resumer) await this.#resumer.load();
-      for (const sent of waiting) this.#route(sent, shape);
+      const metadata = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
+      if (this.#skipper) await this.#skipper.load();
+      for (const pending of waiting) this.#route(pending, metadata);
     } catch (error) {
-      if (this.#counted) this.#stop(error); // later records must not get their sequences
-      for (const sent of waiting) this.#backlog.reject(sent, error);
+      if (this.#countsRecords) this.#stop(error); // later records must not get their sequences
+      for (const pending of waiting) this.#buffer.reject(pending, error);
     }
     this.#unrouted.delete(topic);
   }
 
-  #lookUp(topic: string, options?: LookupOptions): Promise<Shape> {
+  #lookUp(topic: string, options?: LookupOptions): Promise<TopicMetadata> {
     return this.#topics.get(topic, options).catch((error: OncelogError) => {
       // After `place`, a failed lookup stops a named producer in all topics. One deleted stream must stop only its own lane.
-      const routesKeys = this.#ids.name === undefined || this.#resumer;
+      const routesKeys = this.#ids.name === undefined || this.#skipper;
       if (routesKeys || !autoCreatePauses.has(error)) throw error;
       return deletedTopic;
     });
   }
 
   /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
-  #expireUnrouted(waiting: Sent[], retryAt: number, error: unknown): boolean {
+  #expireUnrouted(waiting: PendingRecord[], retryAt: number, error: unknown): boolean {
     // `place` and `resume` count the stored records, so none may be missing: they all fail with the oldest.
-    const decisive = this.#counted ? waiting[0] : waiting.at(-1);
+    const decisive = this.#countsRecords ? waiting[0] : waiting.at(-1);
     if (!decisive || retryAt > decisive.deadline) return true;
 
-    this.#backlog.rejectOverdue(waiting, retryAt, error);
+    this.#buffer.rejectOverdue(waiting, retryAt, error);
     return false;
   }
 
   /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
-  #route(sent: Sent, shape: Shape): void {
-    const outcome = this.#resumer?.accept(sent.record, shape);
-    if (!outcome) {
-      this.#queue(sent, shape);
-    } else if (outcome instanceof OncelogError) {
-      this.#stop(outcome);
-      this.#backlog.reject(sent, outcome);
+  #route(pending: PendingRecord, metadata: TopicMetadata): void {
+    const result = this.#skipper?.accept(pending.record, metadata);
+    if (!result) {
+      this.#enqueue(pending, metadata);
+    } else if (result instanceof OncelogError) {
+      this.#stop(result);
+      this.#buffer.reject(pending, result);
     } else {
-      this.#backlog.resolve(sent, outcome);
+      this.#buffer.resolve(pending, result);
     }
   }
 
   /** Puts a record into the lane of its partition. */
-  #queue(sent: Sent, shape: Shape): void {
-    const { record } = sent;
+  #enqueue(pending: PendingRecord, metadata: TopicMetadata): void {
+    const { record } = pending;
     const { topic } = record;
     // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
     // been given its partition already.
-    const partition = this.#ids.name === undefined ? route(record, shape.partitions, () => this.#turn++) : (record.partition ?? 0);
-    const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && shape.partitions > 1;
+    const partition = this.#ids.name === undefined ? route(record, metadata.partitions, () => this.#roundRobin++) : (record.partition ?? 0);
+    const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && metadata.partitions > 1;
     if (ignoresKey && !this.#hasWarnedOfKeys) {
       this.#hasWarnedOfKeys = true;
       console.warn(`${topic}: the named producer "${this.#ids.name}" sends all keys to partition 0; with resume, a new import spreads them`);
     }
 
-    let lane = this.#lanes.get(topic)?.get(partition);
-    if (!lane) {
-      lane = new Lane(this.#shared, topic, partition, shape);
-      this.#lanes.set(topic, (this.#lanes.get(topic) ?? new Map<number, Lane>()).set(partition, lane));
+    let sender = this.#senders.get(topic)?.get(partition);
+    if (!sender) {
+      sender = new PartitionSender(this.#context, topic, partition, metadata);
+      this.#senders.set(topic, (this.#senders.get(topic) ?? new Map<number, PartitionSender>()).set(partition, sender));
     }
-    lane.add(sent);
+    sender.add(pending);
   }
 
   async place(topic: string, partition: number): Promise<Place> {
     if (this.#ids.name === undefined) throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");
-    if (this.#resumer) {
+    if (this.#skipper) {
       throw new TypeError("place() cannot be used with resume, which skips stored records itself; send them all");
     }
     if (!Number.isInteger(partition)) throw invalid("the partition must be an integer"); // "0" would find no records
 
-    this.#counted = true;
+    this.#countsRecords = true;
     await this.#lookUp(topic); // records sent before may be waiting for it too
-    const lane = this.#lanes.get(topic)?.get(partition);
-    await lane?.work; // or the program would send their lines again
+    const sender = this.#senders.get(topic)?.get(partition);
+    await sender?.running; // or the program would send their lines again
 
     // It returns a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.
-    return { ...(lane?.place ?? (await this.#ids.place(topic, partition))) };
+    return { ...(sender?.position ?? (await this.#ids.startPosition(topic, partition))) };
   }
 }

@@ -10,15 +10,15 @@ export interface Place {
   lastOffset: number | null;
 }
 
-export const start: Place = { nextSeq: 0, lastOffset: null };
+export const initialPosition: Place = { nextSeq: 0, lastOffset: null };
 
 /** These refusals mean that a copy of the program has used the producer id. */
-export const collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+export const collisionCodes = ["sequence-reused", "sequence-overlap", "producer-fenced"];
 /** After these refusals, a producer without a name can go on under a new id. */
-export const needsNewId = [...collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
+export const newIdCodes = [...collisionCodes, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 
 /** What a lane sends its batches under. */
-export interface Identity {
+export interface ProducerId {
   pid: number;
   epoch: number;
   /** The request that has returned the id. */
@@ -27,8 +27,8 @@ export interface Identity {
   copies: number;
 }
 
-type PartitionPlace = Place & { topic: string; partition: number; epoch: number };
-type Claim = Schemas["ProducerID"] & { partitions?: PartitionPlace[] };
+type PartitionPosition = Place & { topic: string; partition: number; epoch: number };
+type Claim = Schemas["ProducerID"] & { partitions?: PartitionPosition[] };
 
 /** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
 const longIdleMs = 300_000;
@@ -47,10 +47,10 @@ export class RestoreDetector {
   }
 }
 
-export class Identities {
+export class ProducerIds {
   readonly name: string | undefined;
   /** A lane or a topic has gone, so the places from the claim may be out of date. */
-  placesAreStale = false;
+  positionsAreStale = false;
   /** The id and epoch that the claim of the name has returned; undefined until then. */
   namedId: Schemas["ProducerID"] | undefined;
   readonly #server: Server;
@@ -64,8 +64,8 @@ export class Identities {
   }
 
   /** Returns the id that lanes begin with. */
-  async current(deadline = this.#server.deadline()): Promise<Identity> {
-    const [claim, copies] = [this.#claimed(), this.#copies];
+  async current(deadline = this.#server.deadline()): Promise<ProducerId> {
+    const [claim, copies] = [this.#startClaim(), this.#copies];
     const { pid, epoch } = await claim.wait(deadline);
     return { pid, epoch, claim, copies };
   }
@@ -78,26 +78,26 @@ export class Identities {
   }
 
   /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
-  async claimedPlaces(): Promise<PartitionPlace[]> {
-    return (await this.#claimed().wait(this.#server.deadline())).partitions ?? [];
+  async claimedPositions(): Promise<PartitionPosition[]> {
+    return (await this.#startClaim().wait(this.#server.deadline())).partitions ?? [];
   }
 
   /** Returns where the sequence of a new lane begins. */
-  async place(topic: string, partition: number, deadline = this.#server.deadline()): Promise<Place> {
-    if (this.name === undefined) return start;
-    let producer = await this.#claimed().wait(deadline);
-    if (this.placesAreStale) {
+  async startPosition(topic: string, partition: number, deadline = this.#server.deadline()): Promise<Place> {
+    if (this.name === undefined) return initialPosition;
+    let producer = await this.#startClaim().wait(deadline);
+    if (this.positionsAreStale) {
       producer = await this.#server.call("GET", path("producers", this.name), { member: "pid", deadline });
     }
     const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
-    return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : start;
+    return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : initialPosition;
   }
 
   /**
    * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
    * take a record that equals the lane's first one for a retry, and would not store it.
    */
-  giveUp({ claim }: Identity): void {
+  discard({ claim }: ProducerId): void {
     if (this.#claim === claim) this.#claim = undefined;
   }
 
@@ -106,9 +106,9 @@ export class Identities {
    * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
    * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
    */
-  isOwn(identity: Identity | undefined): boolean {
+  isOwn(producerId: ProducerId | undefined): boolean {
     this.checkForRestore();
-    return identity?.copies === this.#copies;
+    return producerId?.copies === this.#copies;
   }
 
   checkForRestore(): void {
@@ -122,7 +122,7 @@ export class Identities {
     this.#claim = undefined;
   }
 
-  #claimed(): SharedRequest<Claim> {
+  #startClaim(): SharedRequest<Claim> {
     if (!this.#claim) {
       const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", path("producers", this.name)];
       // A server that starts on an empty disk would otherwise issue ids again that running programs still use.

@@ -7,12 +7,12 @@ import { hasAnyCode, OncelogError } from "../errors.js";
 import { type Ack, type Outgoing, partitionOf } from "../record.js";
 import { onExit } from "../runtime/process.js";
 import { path, type Schemas, type Server } from "../server.js";
-import type { Shape } from "../topics.js";
+import type { TopicMetadata } from "../topics.js";
 import { addToChecksum, type Bookmark, formatBookmark, parseBookmark, type Routing } from "./bookmark.js";
-import type { Identities } from "./producer_id.js";
+import type { ProducerIds } from "./producer_id.js";
 
 /** How far the input has come in one partition. */
-interface Partition {
+interface ResumedPartition {
   topic: string;
   number: number;
   /** The number of records from earlier runs. */
@@ -28,14 +28,14 @@ interface Partition {
 }
 
 /** A topic that this run has sent to. */
-interface Topic {
-  shape: Shape;
+interface ResumedTopic {
+  metadata: TopicMetadata;
   routing: Routing;
-  partitions: Map<number, Partition>;
+  partitions: Map<number, ResumedPartition>;
   /** A partition whose records show that earlier runs may have routed keys differently. */
-  unexplained: Partition | undefined;
+  unexplained: ResumedPartition | undefined;
   /** The records are to be checked, but those of this partition cannot be. */
-  uncheckable: Partition | undefined;
+  uncheckable: ResumedPartition | undefined;
   hasWarned: boolean;
 }
 
@@ -43,14 +43,14 @@ const unchecked = 'resume: "unchecked"';
 const newNameAdvice = "a new producer name stores every record again, so use one only for a different input";
 
 /** Routes the records of one run, and decides which of them are stored already. */
-export class Resumer {
+export class RecordSkipper {
   readonly #server: Server;
-  readonly #ids: Identities;
+  readonly #ids: ProducerIds;
   readonly #name: string;
   readonly #checked: boolean;
   /** By topic, including those of earlier runs only. */
-  readonly #partitions = new Map<string, Map<number, Partition>>();
-  readonly #topics = new Map<string, Topic>();
+  readonly #partitions = new Map<string, Map<number, ResumedPartition>>();
+  readonly #topics = new Map<string, ResumedTopic>();
   #loading: Promise<void> | undefined;
   #serverHasBookmarks = false;
   #mismatch: OncelogError | undefined;
@@ -58,7 +58,7 @@ export class Resumer {
   #hasWarnedOfUnreached = false;
   #stopListening = (): void => {};
 
-  constructor(server: Server, ids: Identities, name: string, checked: boolean) {
+  constructor(server: Server, ids: ProducerIds, name: string, checked: boolean) {
     this.#server = server;
     this.#ids = ids;
     this.#name = name;
@@ -72,8 +72,8 @@ export class Resumer {
   }
 
   /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
-  peek(topic: string): Shape | undefined {
-    return this.#topics.get(topic)?.shape;
+  peek(topic: string): TopicMetadata | undefined {
+    return this.#topics.get(topic)?.metadata;
   }
 
   /** Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip. */
@@ -86,10 +86,10 @@ export class Resumer {
    * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
    * returns undefined. Any other record must not be sent, and gets its outcome.
    */
-  accept(record: Outgoing, shape: Shape): Ack | OncelogError | undefined {
+  accept(record: Outgoing, metadata: TopicMetadata): Ack | OncelogError | undefined {
     if (this.#mismatch) return this.#mismatch;
 
-    const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, shape);
+    const topic = this.#topics.get(record.topic) ?? this.#openTopic(record.topic, metadata);
     this.#hasInput = true;
     if (topic.uncheckable) return this.#stop(uncheckable(`${this.#describe(topic.uncheckable)} ${topic.uncheckable.whyUncheckable}`));
     const isRoutedByKey = record.partition === undefined && record.key !== undefined;
@@ -145,7 +145,7 @@ export class Resumer {
     this.#stopListening();
   }
 
-  #allPartitions(topic?: string): Partition[] {
+  #allPartitions(topic?: string): ResumedPartition[] {
     const all = [...this.#partitions.values()].flatMap((partitions) => [...partitions.values()]);
     return all.filter((partition) => topic === undefined || partition.topic === topic);
   }
@@ -179,7 +179,7 @@ export class Resumer {
   /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
   async #load(): Promise<void> {
     // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
-    const states = await this.#ids.claimedPlaces();
+    const states = await this.#ids.claimedPositions();
     const items = new Map((await this.#fetchBookmarks()).map((item) => [`${item.topic}/${item.partition}`, item]));
 
     for (const state of states) {
@@ -211,67 +211,67 @@ export class Resumer {
     }
   }
 
-  #partitionsOf(topic: string): Map<number, Partition> {
-    const partitions = this.#partitions.get(topic) ?? new Map<number, Partition>();
+  #partitionsOf(topic: string): Map<number, ResumedPartition> {
+    const partitions = this.#partitions.get(topic) ?? new Map<number, ResumedPartition>();
     this.#partitions.set(topic, partitions);
     return partitions;
   }
 
-  #addPartition(topic: string, number: number, stored: number): Partition {
+  #addPartition(topic: string, number: number, stored: number): ResumedPartition {
     const partition = { topic, number, stored, seen: 0, checksum: 0 };
     this.#partitionsOf(topic).set(number, partition);
     return partition;
   }
 
   /** Fixes a topic's routing for the rest of the run. */
-  #openTopic(name: string, shape: Shape): Topic {
+  #openTopic(name: string, metadata: TopicMetadata): ResumedTopic {
     const partitions = this.#partitionsOf(name);
     const earlier = [...partitions.values()];
-    const routing = this.#chooseRouting(earlier, shape);
+    const routing = this.#chooseRouting(earlier, metadata);
     const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
 
     // A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
     const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
     const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
 
-    const topic = { shape, routing, partitions, unexplained, uncheckable, hasWarned: false };
+    const topic = { metadata, routing, partitions, unexplained, uncheckable, hasWarned: false };
     this.#topics.set(name, topic);
     return topic;
   }
 
   /** Routes as earlier runs did. A record that went to another partition now would be stored a second time. */
-  #chooseRouting(partitions: Partition[], shape: Shape): Routing {
+  #chooseRouting(partitions: ResumedPartition[], metadata: TopicMetadata): Routing {
     const recorded = partitions.flatMap(({ bookmark }) => bookmark?.routing ?? []);
     const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
     if (widest) return widest;
 
     // This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
     const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
-    return { hashOver: staysInFirst ? 1 : shape.partitions, defaultPartition: 0 };
+    return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
   }
 
-  #choosePartition(topic: Topic, record: Outgoing): number {
+  #choosePartition(topic: ResumedTopic, record: Outgoing): number {
     const { hashOver, defaultPartition } = topic.routing;
     if (record.partition !== undefined) return record.partition;
     if (record.key === undefined) return defaultPartition;
 
-    if (hashOver < topic.shape.partitions && !topic.hasWarned) {
+    if (hashOver < topic.metadata.partitions && !topic.hasWarned) {
       topic.hasWarned = true;
       console.warn(
         `${record.topic}: the producer "${this.#name}" sends keys to only ${hashOver} of the ` +
-          `${topic.shape.partitions} partitions, so that all runs route alike`,
+          `${topic.metadata.partitions} partitions, so that all runs route alike`,
       );
     }
     return hashOver > 1 ? partitionOf(record.key, hashOver) : defaultPartition;
   }
 
-  #describe({ topic, number, stored }: Partition): string {
+  #describe({ topic, number, stored }: ResumedPartition): string {
     const where = `partition ${number} of topic "${topic}"`;
     return `the ${stored} records that the producer "${this.#name}" has stored in ${where}`;
   }
 }
 
-function whyUncheckable({ stored, bookmark }: Partition, item: Schemas["Bookmark"] | undefined): string | undefined {
+function whyUncheckable({ stored, bookmark }: ResumedPartition, item: Schemas["Bookmark"] | undefined): string | undefined {
   if (stored === 0) return undefined;
   if (!item) return "have no bookmark, because they were stored without resume, or by oncelog 0.11 or older";
   if (item.nextSeq !== stored) {

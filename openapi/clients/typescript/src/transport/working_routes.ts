@@ -7,15 +7,15 @@
 const noRouteStatuses = [404, 405, 421, 499];
 
 /** A collection, followed by the name or number of one of its members. */
-const memberOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
+const itemOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
 
 /** Leaves out the query, names and numbers. A new topic then shares the routes of the others, and their number stays small. */
 function routeOf(method: string, path: string): string {
-  return `${method} ${path.replace(/\?.*/, "").replace(memberOfCollection, "/$1/*")}`;
+  return `${method} ${path.replace(/\?.*/, "").replace(itemOfCollection, "/$1/*")}`;
 }
 
 /** The routes on which a request of this client has succeeded. */
-export class ServedRoutes {
+export class WorkingRoutes {
   readonly #routes = new Set<string>();
 
   noteSuccess(method: string, path: string): void {

@@ -3,9 +3,9 @@ import { onAbort } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 import { type Attempt, path, type Schemas } from "../server.js";
 import { ClaimPolicy, type ClaimSize, fewPartitions } from "./claim_policy.js";
-import { Bell } from "./condition.js";
-import type { Subscription } from "./job.js";
-import { generationsOf, type LeaseId, Members, type ReleaseFields, refusesReleaseField } from "./members.js";
+import { Condition } from "./condition.js";
+import type { Job } from "./job.js";
+import { generationsOf, type LeaseId, MemberNames, type ReleaseFields, refusesReleaseField } from "./members.js";
 import type { Progress } from "./ranges.js";
 
 /** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
@@ -17,7 +17,7 @@ const maxKeptByProgram = isProcess ? fewPartitions : 2;
 export const lastRequestMs = 5_000;
 
 /** A partition that a member holds. */
-export class Lease {
+export class PartitionLease {
   readonly partition: number;
   /**
    * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
@@ -27,7 +27,7 @@ export class Lease {
   readonly member: string;
   readonly generation: number;
   /** Its claim brought other leases too, which have the same member. */
-  readonly isShared: boolean;
+  readonly sharesMember: boolean;
   /**
    * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
    * fences the lease if a rollback has lost that transaction.
@@ -36,31 +36,31 @@ export class Lease {
   /** The offset that was committed last, or else the first of the claim. */
   position: number;
   /** What the server has confirmed under this generation. */
-  saved: Progress | undefined;
+  committed: Progress | undefined;
   /** When the answer to its last commit arrived, or else the claim. */
   renewedAt = performance.now();
   /** Why another worker has the partition, or may have it. */
   lost: Error | undefined;
   onLost = () => {};
 
-  constructor(member: string, claim: Schemas["ConsumerClaim"], isShared: boolean) {
+  constructor(member: string, claim: Schemas["ConsumerClaim"], sharesMember: boolean) {
     this.partition = claim.partition;
     this.cursor = claim.cursor ? { text: claim.cursor, offset: claim.nextOffset } : undefined;
     this.member = member;
     this.generation = claim.generation;
-    this.isShared = isShared;
+    this.sharesMember = sharesMember;
     this.position = claim.records[0]?.offset ?? claim.nextOffset;
   }
 
-  lose(error: Error): void {
+  markLost(error: Error): void {
     this.lost ??= error;
     this.onLost();
   }
 }
 
 /** A partition that a claim has brought. */
-export interface Claimed {
-  lease: Lease;
+export interface LeaseGrant {
+  lease: PartitionLease;
   claim: Schemas["ConsumerClaim"];
   /** The claim seems to have brought all of its records. If not, the next read or claim brings the rest. */
   atEnd: boolean;
@@ -72,136 +72,136 @@ interface ClaimLimits extends ClaimSize {
 
 const countRecords = (claims: Schemas["ConsumerClaim"][]): number => claims.reduce((sum, { records }) => sum + records.length, 0);
 
-export class Leases {
-  readonly held = new Set<Lease>();
+export class Claims {
+  readonly held = new Set<PartitionLease>();
   readonly url: string;
   readonly policy: ClaimPolicy;
-  readonly #of: Subscription;
-  readonly #members: Members;
-  readonly #bell = new Bell();
+  readonly #job: Job;
+  readonly #memberNames: MemberNames;
+  readonly #condition = new Condition();
   #from: string;
   /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
   #mayHaveStrays: boolean;
   readonly #closed = new AbortController();
 
-  constructor(of: Subscription, name: string) {
-    this.#of = of;
-    const { workers = 1, concurrency = 1 } = of.options;
-    this.policy = new ClaimPolicy({ maxKeptByProgram, workers, writeTimes: of.writeTimes, isSerialOnGateway: of.onGateway && concurrency === 1 });
-    this.#members = new Members(of, name, this.held, (fields) => this.#sendRelease(fields));
-    this.url = path("topics", of.topic, "consumers", of.consumer);
-    this.#from = of.claim.from;
-    this.#mayHaveStrays = of.isNamed;
+  constructor(job: Job, name: string) {
+    this.#job = job;
+    const { workers = 1, concurrency = 1 } = job.options;
+    this.policy = new ClaimPolicy({ maxKeptByProgram, workers, writeTimes: job.writeTimes, isSerialOnGateway: job.onGateway && concurrency === 1 });
+    this.#memberNames = new MemberNames(job, name, this.held, (fields) => this.#sendRelease(fields));
+    this.url = path("topics", job.topic, "consumers", job.consumer);
+    this.#from = job.claim.from;
+    this.#mayHaveStrays = job.isNamed;
   }
 
   /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
   get keepsIdle(): boolean {
-    return !this.#of.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
+    return !this.#job.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
   }
 
   /** Returns how many partitions a serial worker would claim now. */
   partitionsToClaim(): number {
-    return this.#of.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
+    return this.#job.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
   }
 
   /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
-  blocksOthers(lease: Lease): boolean {
-    return lease.isShared && !this.#of.releasesByGeneration;
+  blocksOthers(lease: PartitionLease): boolean {
+    return lease.sharesMember && !this.#job.releasesByGeneration;
   }
 
   /** Gives back all partitions. No claim may be under way. */
   async close(): Promise<void> {
     for (const lease of this.held) this.drop(lease);
     const timer = setTimeout(() => this.#closed.abort(), lastRequestMs);
-    await this.#members.close();
+    await this.#memberNames.close();
     clearTimeout(timer);
   }
 
   /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
-  async claim(limit: number, waitMs: number, freePlaces = 1): Promise<Claimed[]> {
-    const { stop } = this.#of;
+  async claim(limit: number, waitMs: number, freePermits = 1): Promise<LeaseGrant[]> {
+    const { stop } = this.#job;
     if (this.#mayHaveStrays) await this.#findStrays();
     // On a server without `keep`, the claim would take over the worker's own expired leases.
-    const unlisten = onAbort(stop, () => this.#bell.ring());
-    await this.#bell.until(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
+    const unlisten = onAbort(stop, () => this.#condition.notify());
+    await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
     unlisten();
     if (stop.aborted) return [];
 
-    const size = this.#of.releasesByGeneration ? this.policy.planClaim(performance.now(), freePlaces, limit) : { maxPartitions: 1, limit };
-    const { member, release } = this.#members.beginClaim();
+    const size = this.#job.releasesByGeneration ? this.policy.planClaim(performance.now(), freePermits, limit) : { maxPartitions: 1, limit };
+    const { member, release } = this.#memberNames.beginClaim();
     this.policy.noteClaimSent();
-    const promptUntil = performance.now() + Math.min(1_000, this.#of.claim.ttlMs / 4);
+    const promptUntil = performance.now() + Math.min(1_000, this.#job.claim.ttlMs / 4);
     try {
-      const { claims, chars } = await this.#ask(member, release, { ...size, waitMs });
+      const { claims, chars } = await this.#sendClaim(member, release, { ...size, waitMs });
       const isFull = this.#isFull(claims, size.limit, chars);
-      const leased = this.#hold(member, claims);
+      const leased = this.#startLeases(member, claims);
       this.policy.noteResponse(chars, performance.now() < promptUntil);
       this.policy.noteContents(claims.length, countRecords(claims), chars);
       return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
     } catch (error) {
-      this.#members.releaseName(member); // the server may have given it partitions all the same
-      if (release.length > 0 && refusesReleaseField(error)) this.#of.releasesByGeneration = false;
+      this.#memberNames.releaseName(member); // the server may have given it partitions all the same
+      if (release.length > 0 && refusesReleaseField(error)) this.#job.releasesByGeneration = false;
       else if (!stop.aborted) throw error;
       return [];
     } finally {
-      this.#members.endClaim(member);
-      this.#bell.ring();
+      this.#memberNames.endClaim(member);
+      this.#condition.notify();
     }
   }
 
   /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
-  giveBack(lease: Lease, uncommitted = false): void {
+  endLease(lease: PartitionLease, uncommitted = false): void {
     this.drop(lease, uncommitted);
     this.releaseDropped();
   }
 
   /** Releases the partitions that were dropped, because no claim comes next. */
   releaseDropped(): void {
-    this.#members.flush();
+    this.#memberNames.flush();
   }
 
   /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
-  drop(lease: Lease, uncommitted = false): void {
+  drop(lease: PartitionLease, uncommitted = false): void {
     if (!this.held.delete(lease)) return;
-    this.#members.releaseLeases([lease]);
-    this.#bell.ring();
+    this.#memberNames.releaseLeases([lease]);
+    this.#condition.notify();
     if (!lease.lost) return;
 
     // A late copy of its claim may have got new leases, and a rollback brings back leases that were released.
-    this.#members.releaseName(lease.member);
+    this.#memberNames.releaseName(lease.member);
     this.#mayHaveStrays = true;
-    if (uncommitted) this.#of.onLeaseLost(lease.partition, lease.lost);
+    if (uncommitted) this.#job.onLeaseLost(lease.partition, lease.lost);
   }
 
   /** Tells whether two thirds of a lease have passed since its renewal. */
-  isOverdue(lease: Lease): boolean {
-    return !lease.lost && performance.now() - lease.renewedAt > (2 * this.#of.claim.ttlMs) / 3;
+  isOverdue(lease: PartitionLease): boolean {
+    return !lease.lost && performance.now() - lease.renewedAt > (2 * this.#job.claim.ttlMs) / 3;
   }
 
   /** Notes that a commit has succeeded. */
-  renewed(lease: Lease): void {
+  noteRenewed(lease: PartitionLease): void {
     lease.renewedAt = performance.now();
-    this.#bell.ring();
+    this.#condition.notify();
   }
 
   /** Ends a lease whose commit has failed. */
-  refused(lease: Lease, error: Error): void {
-    lease.lose(error);
-    this.#bell.ring();
+  noteLost(lease: PartitionLease, error: Error): void {
+    lease.markLost(error);
+    this.#condition.notify();
   }
 
   /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
   async isWorkLeft(): Promise<boolean> {
-    const positions = await this.positions(0, this.#of.stop).catch(() => []);
+    const positions = await this.positions(0, this.#job.stop).catch(() => []);
     return positions.some(({ lag, holder }) => lag > 0 && holder === null);
   }
 
   async positions(deadline: number, signal: AbortSignal): Promise<Schemas["ConsumerPosition"][]> {
-    return (await this.#of.server.call<Schemas["Consumer"]>("GET", this.url, { member: "partitions", deadline, signal })).partitions;
+    return (await this.#job.server.call<Schemas["Consumer"]>("GET", this.url, { member: "partitions", deadline, signal })).partitions;
   }
 
-  async #ask(member: string, release: LeaseId[], { waitMs, ...limits }: ClaimLimits): Promise<{ claims: Schemas["ConsumerClaim"][]; chars: number }> {
-    const { server, claim, stop, halt } = this.#of;
+  async #sendClaim(member: string, release: LeaseId[], { waitMs, ...limits }: ClaimLimits): Promise<{ claims: Schemas["ConsumerClaim"][]; chars: number }> {
+    const { server, claim, stop, halt } = this.#job;
     // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
     // moved, so only the first claim may count from there.
     const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
@@ -227,7 +227,7 @@ export class Leases {
 
     const first = await server.attempt<Schemas["ClaimResponse"]>("POST", url, request(fromEnd ? 0 : waitMs));
     if ("error" in first) {
-      this.#members.releaseLeases(release); // they must not depend on a claim that may keep failing
+      this.#memberNames.releaseLeases(release); // they must not depend on a claim that may keep failing
       this.policy.noteResponse(0, false);
     }
     // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
@@ -249,34 +249,34 @@ export class Leases {
 
   /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
   #generationsToKeep(): number[] | undefined {
-    return this.#of.takesPositions ? generationsOf([...this.held].filter(({ lost }) => !lost)) : undefined;
+    return this.#job.takesPositions ? generationsOf([...this.held].filter(({ lost }) => !lost)) : undefined;
   }
 
   /** Starts the leases of a claim. Earlier leases of those partitions end, because a seek may have moved them. */
-  #hold(member: string, claims: Schemas["ConsumerClaim"][]): Omit<Claimed, "atEnd">[] {
+  #startLeases(member: string, claims: Schemas["ConsumerClaim"][]): Omit<LeaseGrant, "atEnd">[] {
     const partitions = new Set(claims.map(({ partition }) => partition));
     const others = [...this.held].filter(({ lost }) => !lost);
     const replaced = others.filter(({ partition }) => partitions.has(partition));
-    for (const old of replaced) old.lose(new Error("a seek or a new claim has ended the lease"));
+    for (const old of replaced) old.markLost(new Error("a seek or a new claim has ended the lease"));
     this.policy.noteClaimed(performance.now(), [...partitions], others.length - replaced.length + claims.length);
 
     return claims.map((claim) => {
-      const lease = new Lease(member, claim, claims.length > 1);
+      const lease = new PartitionLease(member, claim, claims.length > 1);
       this.held.add(lease);
-      if (claim.trimmed > 0) this.#of.onTrimmed(claim.partition, claim.trimmed);
+      if (claim.trimmed > 0) this.#job.onTrimmed(claim.partition, claim.trimmed);
       return { lease, claim };
     });
   }
 
   async #findStrays(): Promise<void> {
     this.#mayHaveStrays = false;
-    const positions = await this.positions(Infinity, this.#of.stop).catch(() => []); // the claim says what is wrong
-    this.#members.releaseStrays(positions);
+    const positions = await this.positions(Infinity, this.#job.stop).catch(() => []); // the claim says what is wrong
+    this.#memberNames.releaseStrays(positions);
   }
 
   /** A release is a claim, which creates a missing consumer. So it needs `from` too. */
   async #sendRelease(fields: ReleaseFields): Promise<Attempt<unknown>> {
-    const { server, claim, halt } = this.#of;
+    const { server, claim, halt } = this.#job;
     const body = JSON.stringify({ ...fields, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
     const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
     const attempt = await server.attempt<Schemas["ClaimResponse"]>("POST", `${this.url}/claim`, request);

@@ -1,25 +1,25 @@
 // Waiting for a state that other tasks change.
 
-export class Bell {
-  readonly #sleepers = new Set<{ condition: () => boolean; wake: () => void }>();
+export class Condition {
+  readonly #waiters = new Set<{ isReady: () => boolean; wake: () => void }>();
 
   /** Wakes those whose conditions hold now. */
-  ring(): void {
-    for (const { condition, wake } of this.#sleepers) if (condition()) wake();
+  notify(): void {
+    for (const { isReady, wake } of this.#waiters) if (isReady()) wake();
   }
 
   /** Waits until the condition has held at a ring, but at most for `ms`. */
-  async until(condition: () => boolean, ms = Infinity): Promise<void> {
-    if (condition()) return;
+  async waitUntil(isReady: () => boolean, ms = Infinity): Promise<void> {
+    if (isReady()) return;
     await new Promise<void>((resolve) => {
       const wake = () => {
-        this.#sleepers.delete(sleeper);
+        this.#waiters.delete(waiter);
         clearTimeout(timer);
         resolve();
       };
-      const sleeper = { condition, wake };
+      const waiter = { isReady, wake };
       const timer = ms === Infinity ? undefined : setTimeout(wake, ms);
-      this.#sleepers.add(sleeper);
+      this.#waiters.add(waiter);
     });
   }
 }

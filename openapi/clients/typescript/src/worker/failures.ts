@@ -3,8 +3,8 @@ import { blamesContent, blamesProducer } from "../errors.js";
 import { GeneratorError } from "../generators.js";
 import { decodeCopy, type Outgoing } from "../record.js";
 import type { Schemas } from "../server.js";
-import { deadLetters, reasonOf } from "./dead_letters.js";
-import type { Subscription } from "./job.js";
+import { deadLetterVariants, reasonOf } from "./dead_letters.js";
+import type { Job } from "./job.js";
 
 const maxDelayMs = 60_000;
 
@@ -19,7 +19,7 @@ export interface Failure {
   shed?: boolean;
 }
 
-const originOf = ({ topic }: Subscription, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
+const originOf = ({ topic }: Job, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
 
 /**
  * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
@@ -28,15 +28,15 @@ const originOf = ({ topic }: Subscription, partition: number, { offset }: Schema
  * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
  * place of a function stops them at once.
  */
-export function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): { delayMs: number; letters?: Outgoing[] } {
-  const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
-  const { retryDelayMs } = of;
+export function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): { delayMs: number; variants?: Outgoing[] } {
+  const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
+  const { retryDelayMs } = job;
   if (error instanceof GeneratorError) {
-    of.fail(error);
+    job.fail(error);
     return { delayMs: retryDelayMs };
   }
 
-  const origin = originOf(of, partition, record);
+  const origin = originOf(job, partition, record);
   if (onError) onError(error, decodeCopy(partition, record, raw), attempt);
   else console.warn("%s: attempt %d has failed:", origin, attempt, error);
 
@@ -44,26 +44,26 @@ export function countFailure(of: Subscription, { partition, record, attempt, err
   const delayMs = delay * (0.8 + 0.4 * Math.random());
   const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
   if ((attempt > 1 || givesUp) && blamesProducer(error)) {
-    of.fail(error);
+    job.fail(error);
     return { delayMs };
   }
 
   if (!givesUp) return { delayMs };
-  return { delayMs, letters: deadLetters(deadLetterTopic, record, origin, of.consumer, error) };
+  return { delayMs, variants: deadLetterVariants(deadLetterTopic, record, origin, job.consumer, error) };
 }
 
 /** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
-export function logStoredLetter(of: Subscription, { partition, record, attempt, error }: Failure): void {
-  const [origin, reason] = [originOf(of, partition, record), reasonOf(error, 1000)];
-  console.warn(`${origin}: the record has become a dead letter in the topic ${of.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
+export function logStoredDeadLetter(job: Job, { partition, record, attempt, error }: Failure): void {
+  const [origin, reason] = [originOf(job, partition, record), reasonOf(error, 1000)];
+  console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
 
 /** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
-export async function storeLetter<T>(letters: Outgoing[], store: (letter: Outgoing[]) => Promise<T>): Promise<T> {
+export async function storeFirstAcceptedVariant<T>(variants: Outgoing[], store: (variant: Outgoing[]) => Promise<T>): Promise<T> {
   try {
-    return await store(letters.slice(0, 1));
+    return await store(variants.slice(0, 1));
   } catch (error) {
-    if (!blamesContent(error) || letters.length === 1) throw error;
-    return storeLetter(letters.slice(1), store);
+    if (!blamesContent(error) || variants.length === 1) throw error;
+    return storeFirstAcceptedVariant(variants.slice(1), store);
   }
 }

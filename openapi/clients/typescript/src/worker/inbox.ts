@@ -1,9 +1,9 @@
 // The pages that wait for a serial worker. They come from claims, and from reads that wait in the partitions which it keeps.
-import type { Lease, Leases } from "./claim.js";
+import type { Claims, PartitionLease } from "./claim.js";
 import { keepMs } from "./claim_policy.js";
-import type { Bell } from "./condition.js";
-import type { Subscription } from "./job.js";
-import { isStale, type Page, pageOf, readPage } from "./pages.js";
+import type { Condition } from "./condition.js";
+import type { Job } from "./job.js";
+import { isStale, pageOf, type RecordPage, readPage } from "./pages.js";
 
 /** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
@@ -11,15 +11,15 @@ const maxClaims = 4;
 export class Inbox {
   /** How many records to fetch at once. */
   limit: number;
-  readonly #of: Subscription;
-  readonly #leases: Leases;
+  readonly #job: Job;
+  readonly #claims: Claims;
   /** It rings when a page has come, or a claim has ended. */
-  readonly #bell: Bell;
+  readonly #condition: Condition;
   /** Oldest first. */
-  readonly #pages = new Map<Lease, Page>();
+  readonly #pages = new Map<PartitionLease, RecordPage>();
   /** The partitions that have caught up. Aborting ends the read that waits there. */
-  readonly #kept = new Map<Lease, AbortController>();
-  #claims = 0;
+  readonly #kept = new Map<PartitionLease, AbortController>();
+  #claimsInFlight = 0;
   #lastPageAt = 0;
   /**
    * True from when a partition catches up until the worker is next busy. It starts false, so a new worker claims nothing beside
@@ -27,11 +27,11 @@ export class Inbox {
    */
   #keepsUp = false;
 
-  constructor(of: Subscription, leases: Leases, bell: Bell) {
-    this.#of = of;
-    this.#leases = leases;
-    this.#bell = bell;
-    this.limit = of.maxRecords;
+  constructor(job: Job, claims: Claims, condition: Condition) {
+    this.#job = job;
+    this.#claims = claims;
+    this.#condition = condition;
+    this.limit = job.maxRecords;
   }
 
   get hasPages(): boolean {
@@ -39,21 +39,21 @@ export class Inbox {
   }
 
   get isClaiming(): boolean {
-    return this.#claims > 0;
+    return this.#claimsInFlight > 0;
   }
 
   /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
   async claim(waitMs: number): Promise<void> {
-    this.#claims++;
-    const claimed = (await this.#leases.claim(this.#claimLimit(), waitMs).catch(this.#of.fail)) ?? [];
-    this.#claims--;
-    for (const { lease, claim, atEnd } of claimed) this.#add(lease, { ...pageOf(lease, claim), atEnd });
-    this.#bell.ring();
-    if (!claimed[0]?.atEnd || !this.#keepsUp || this.#leases.partitionsToClaim() > 1) return;
+    this.#claimsInFlight++;
+    const grants = (await this.#claims.claim(this.#claimLimit(), waitMs).catch(this.#job.fail)) ?? [];
+    this.#claimsInFlight--;
+    for (const { lease, claim, atEnd } of grants) this.#add(lease, { ...pageOf(lease, claim), atEnd });
+    this.#condition.notify();
+    if (!grants[0]?.atEnd || !this.#keepsUp || this.#claims.partitionsToClaim() > 1) return;
 
-    const wanted = Math.min(maxClaims, this.#leases.policy.maxKept - this.#leases.held.size);
+    const wanted = Math.min(maxClaims, this.#claims.policy.maxKept - this.#claims.held.size);
     // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
-    while (this.#claims < wanted) void this.claim(0);
+    while (this.#claimsInFlight < wanted) void this.claim(0);
   }
 
   /**
@@ -62,25 +62,25 @@ export class Inbox {
    */
   async refresh(): Promise<void> {
     const stale = [...this.#pages].filter(([, page]) => isStale(page));
-    await Promise.all(stale.map(([lease, page]) => this.#readAgain(lease, page)));
+    await Promise.all(stale.map(([lease, page]) => this.#refetch(lease, page)));
   }
 
   /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
-  take(): { lease: Lease; page: Page } | undefined {
+  take(): { lease: PartitionLease; page: RecordPage } | undefined {
     for (const [lease, page] of this.#pages) {
       if (isStale(page)) continue;
       this.#pages.delete(lease);
-      if (!lease.lost && !this.#leases.isOverdue(lease)) return { lease, page: this.#of.pageLimits.shorten(lease.partition, page) };
-      this.#leases.drop(lease);
+      if (!lease.lost && !this.#claims.isOverdue(lease)) return { lease, page: this.#job.pageLimits.shorten(lease.partition, page) };
+      this.#claims.drop(lease);
     }
     return undefined;
   }
 
   /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
-  async keep(lease: Lease, from: number): Promise<void> {
-    if (!lease.cursor || this.#kept.size >= this.#leases.policy.maxKept) return this.#leases.drop(lease);
+  async keep(lease: PartitionLease, from: number): Promise<void> {
+    if (!lease.cursor || this.#kept.size >= this.#claims.policy.maxKept) return this.#claims.drop(lease);
     this.#keepsUp = true;
-    if (!this.#mayKeep(lease)) return this.#leases.drop(lease);
+    if (!this.#mayKeep(lease)) return this.#claims.drop(lease);
 
     const ended = new AbortController();
     this.#kept.set(lease, ended);
@@ -88,16 +88,16 @@ export class Inbox {
     const page = await this.#awaitPage(lease, from, ended.signal).catch(() => {}); // the next claim shows what is wrong
     this.#kept.delete(lease);
     if (page && !page.trimmed && !ended.signal.aborted) this.#add(lease, page);
-    else this.#leases.giveBack(lease);
+    else this.#claims.endLease(lease);
   }
 
   /** Lets other workers have the partitions that this one is too busy for. */
-  giveBackAll(): void {
+  releaseAll(): void {
     this.#keepsUp = false;
     this.#dropKept(() => true);
-    for (const lease of this.#pages.keys()) this.#leases.drop(lease);
+    for (const lease of this.#pages.keys()) this.#claims.drop(lease);
     this.#pages.clear();
-    this.#leases.releaseDropped();
+    this.#claims.releaseDropped();
   }
 
   /** Drops the idle partitions that the worker may no longer keep. */
@@ -105,50 +105,50 @@ export class Inbox {
     this.#dropKept((lease) => !this.#mayKeep(lease));
   }
 
-  #dropKept(shouldDrop: (lease: Lease) => boolean): void {
+  #dropKept(shouldDrop: (lease: PartitionLease) => boolean): void {
     for (const [lease, ended] of this.#kept) {
       if (!shouldDrop(lease)) continue;
       ended.abort();
-      this.#leases.drop(lease);
+      this.#claims.drop(lease);
     }
   }
 
   /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
   #claimLimit(): number {
-    if (this.#leases.keepsIdle) return this.limit;
-    return Math.max(this.limit, Math.min(this.#leases.partitionsToClaim(), this.#of.maxRecords));
+    if (this.#claims.keepsIdle) return this.limit;
+    return Math.max(this.limit, Math.min(this.#claims.partitionsToClaim(), this.#job.maxRecords));
   }
 
-  #mayKeep(lease: Lease): boolean {
-    return this.#leases.keepsIdle && !this.#leases.blocksOthers(lease);
+  #mayKeep(lease: PartitionLease): boolean {
+    return this.#claims.keepsIdle && !this.#claims.blocksOthers(lease);
   }
 
-  #add(lease: Lease, page: Page): void {
+  #add(lease: PartitionLease, page: RecordPage): void {
     this.#lastPageAt = page.at;
     this.#pages.set(lease, page);
-    this.#bell.ring();
+    this.#condition.notify();
   }
 
   /** Returns nothing if the topic is closed, or the worker has become idle. */
-  async #awaitPage(lease: Lease, from: number, signal: AbortSignal): Promise<Page | undefined> {
+  async #awaitPage(lease: PartitionLease, from: number, signal: AbortSignal): Promise<RecordPage | undefined> {
     for (;;) {
       const waitMs = Math.round(this.#lastPageAt + keepMs - performance.now());
       if (waitMs <= 0) {
         this.#dropKept(() => true); // all at once, so that one request releases them
         return undefined;
       }
-      const page = await readPage(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
+      const page = await readPage(this.#job, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
       if (page.nextOffset > from) return page;
       if (page.closed) return undefined;
     }
   }
 
-  async #readAgain(lease: Lease, { from, nextOffset, records, atEnd }: Page): Promise<void> {
+  async #refetch(lease: PartitionLease, { from, nextOffset, records, atEnd }: RecordPage): Promise<void> {
     const limit = atEnd ? this.limit : Math.max(1, records.length);
-    const page = await readPage(this.#of, lease, { from, limit, deadline: 0, signal: this.#of.stop }).catch(() => {});
+    const page = await readPage(this.#job, lease, { from, limit, deadline: 0, signal: this.#job.stop }).catch(() => {});
     if (!page || page.trimmed) {
       this.#pages.delete(lease);
-      return this.#leases.drop(lease); // the next claim shows what is wrong
+      return this.#claims.drop(lease); // the next claim shows what is wrong
     }
     // A claim's page ends where offsets begin that are done already, and a read knows nothing of those.
     const end = Math.min(nextOffset, page.nextOffset);

@@ -47,7 +47,7 @@ export const retainedOptions = ["concurrency", "workers", "deadLetterTopic", "ma
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
 
-export interface Subscription {
+export interface Job {
   server: Server;
   writer: Writer;
   topics: Topics;

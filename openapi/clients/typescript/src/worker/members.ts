@@ -5,7 +5,7 @@
 // or if the server cannot release by generation.
 import { OncelogError } from "../errors.js";
 import type { Attempt, Schemas } from "../server.js";
-import type { Subscription } from "./job.js";
+import type { Job } from "./job.js";
 
 /** How the server knows a lease. */
 export interface LeaseId {
@@ -31,8 +31,8 @@ export const refusesReleaseField = (error: unknown): boolean =>
   error instanceof OncelogError &&
   (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
 
-export class Members {
-  readonly #of: Subscription;
+export class MemberNames {
+  readonly #job: Job;
   readonly #workerName: string;
   readonly #held: ReadonlySet<LeaseId>;
   readonly #send: SendRelease;
@@ -47,8 +47,8 @@ export class Members {
   #isReleaseScheduled = false;
   #retryTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(of: Subscription, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease) {
-    this.#of = of;
+  constructor(job: Job, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease) {
+    this.#job = job;
     this.#workerName = workerName;
     this.#held = held;
     this.#send = send;
@@ -136,7 +136,7 @@ export class Members {
 
       requeue();
       if (fields.release && refusesReleaseField(attempt.error)) {
-        this.#of.releasesByGeneration = false;
+        this.#job.releasesByGeneration = false;
         return this.#releaseNow();
       }
       this.#retryTimer ??= setTimeout(() => {
@@ -149,7 +149,7 @@ export class Members {
 
   /** Returns the names that can be released now. For an older server, it first replaces the pending leases with their names. */
   #releasableNames(): string[] {
-    if (!this.#of.releasesByGeneration) {
+    if (!this.#job.releasesByGeneration) {
       for (const { member } of this.#leasesToRelease.splice(0)) this.releaseName(member);
     }
     if (this.#namesToRelease.size === 0) return [];

@@ -8,7 +8,7 @@ export class PageLimits {
   readonly #limits = new Map<number, number>();
 
   /** Leaves the records beyond the partition's limit to a later claim. */
-  shorten<Page extends { records: { offset: number }[] }>(partition: number, page: Page): Page {
+  shorten<RecordPage extends { records: { offset: number }[] }>(partition: number, page: RecordPage): RecordPage {
     const limit = this.#limits.get(partition) ?? page.records.length;
     const firstLeftOut = page.records[limit];
     if (!firstLeftOut) return page;

@@ -2,18 +2,18 @@
 import { hasAnyCode, hasCode, type OncelogError } from "../errors.js";
 import { recordsPath } from "../reader.js";
 import { pause, type Schemas } from "../server.js";
-import type { Lease } from "./claim.js";
-import type { Subscription } from "./job.js";
+import type { PartitionLease } from "./claim.js";
+import type { Job } from "./job.js";
 import { search } from "./ranges.js";
 import type { Taken } from "./window.js";
 
-type Stored = Schemas["StoredRecord"];
+type ServerRecord = Schemas["StoredRecord"];
 
 /** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
-export interface Page {
+export interface RecordPage {
   from: number;
   nextOffset: number;
-  records: Stored[];
+  records: ServerRecord[];
   /** When it arrived. */
   at: number;
   /** The partition had no more. */
@@ -31,13 +31,13 @@ export const pageRecords = 1_000;
 const fewRecords = 16;
 const maxPages = 16;
 
-export const isStale = ({ at }: Page): boolean => performance.now() - at > maxAgeMs;
+export const isStale = ({ at }: RecordPage): boolean => performance.now() - at > maxAgeMs;
 
 /** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
 export const isTopicChange = (error: unknown): boolean =>
   hasAnyCode(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
 
-export const pageOf = (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]): Page => ({
+export const pageOf = (lease: PartitionLease, { records, nextOffset }: Schemas["ConsumerClaim"]): RecordPage => ({
   from: lease.position,
   nextOffset,
   records,
@@ -54,8 +54,8 @@ interface Read {
 }
 
 /** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
-export async function readPage(of: Subscription, lease: Lease, read: Read): Promise<Page> {
-  const { server, topic, claim } = of;
+export async function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage> {
+  const { server, topic, claim } = job;
   const within = lease.cursor;
   const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
   const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -69,40 +69,40 @@ export async function readPage(of: Subscription, lease: Lease, read: Read): Prom
     const { records, nextOffset, highWatermark, cursor, closed = false } = list;
     if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
       // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
-      if (lease.cursor !== within) return readPage(of, lease, read);
+      if (lease.cursor !== within) return readPage(job, lease, read);
       lease.cursor = { text: cursor, offset: nextOffset };
     }
     if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, signal); // a server that is shutting down answers at once
     return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
   } catch (error) {
-    if (isTopicChange(error)) lease.lose(error as Error);
+    if (isTopicChange(error)) lease.markLost(error as Error);
     if (!hasCode(error, "records-trimmed")) throw error;
     return { from, nextOffset: (error as OncelogError).problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
   }
 }
 
 /** Returns the index of a page's first record from an offset on. */
-export const indexOf = ({ records }: Page, offset: number): number => search(records, (record) => record.offset >= offset);
+export const indexOf = ({ records }: RecordPage, offset: number): number => search(records, (record) => record.offset >= offset);
 
 /** The pages of a window. */
-export class Pages {
+export class PageCache {
   /** Retention has deleted the records before this offset. */
   earliest = 0;
-  readonly #of: Subscription;
-  readonly #lease: Lease;
+  readonly #job: Job;
+  readonly #lease: PartitionLease;
   readonly #signal: AbortSignal;
   /** Newest first. */
-  readonly #kept: Page[] = [];
+  readonly #kept: RecordPage[] = [];
   /** The reads for records that are about to start, with the offsets that they may bring. */
-  readonly #loading = new Set<{ from: number; end: number; page: Promise<Page> }>();
+  readonly #loading = new Set<{ from: number; end: number; page: Promise<RecordPage> }>();
 
-  constructor(of: Subscription, lease: Lease, signal: AbortSignal) {
-    this.#of = of;
+  constructor(job: Job, lease: PartitionLease, signal: AbortSignal) {
+    this.#job = job;
     this.#lease = lease;
     this.#signal = signal;
   }
 
-  keep(page: Page): Page {
+  keep(page: RecordPage): RecordPage {
     if (page.nextOffset > page.from && this.#kept.unshift(page) > maxPages) this.#kept.pop();
     return page;
   }
@@ -113,13 +113,13 @@ export class Pages {
   }
 
   /** Returns the newest page that covers an offset, unless it is too old. */
-  find(offset: number): Page | undefined {
+  find(offset: number): RecordPage | undefined {
     this.dropOld();
     return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
   }
 
   /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
-  async record({ offset, failures, newest }: Taken): Promise<Stored | undefined> {
+  async record({ offset, failures, newest }: Taken): Promise<ServerRecord | undefined> {
     let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
     if (!page && offset >= this.earliest) page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
     // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
@@ -128,14 +128,14 @@ export class Pages {
     return record?.offset === offset ? record : undefined;
   }
 
-  async read(from: number, limit: number, waitMs = 0): Promise<Page> {
-    const page = await readPage(this.#of, this.#lease, { from, limit, waitMs, signal: this.#signal });
+  async read(from: number, limit: number, waitMs = 0): Promise<RecordPage> {
+    const page = await readPage(this.#job, this.#lease, { from, limit, waitMs, signal: this.#signal });
     if (page.trimmed) this.earliest = Math.max(this.earliest, page.nextOffset);
     return page;
   }
 
   /** Reads a few records for an offset, or joins a read that may bring it. After a page that was used up, it reads more. */
-  #load(offset: number, from: number, waitMs = 0): Promise<Page> {
+  #load(offset: number, from: number, waitMs = 0): Promise<RecordPage> {
     for (const other of this.#loading) if (other.from <= offset && offset < other.end) return other.page;
     const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);
     const limit = Math.min(pageRecords, Math.max(fewRecords, 4 * (before?.records.length ?? 0)));

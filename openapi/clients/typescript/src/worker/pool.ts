@@ -1,13 +1,13 @@
 // The loop of a worker with a concurrency above 1: it claims partitions, and shares its places among them.
 import { onAbort } from "../runtime/abort.js";
-import { type Claimed, claimWaitMs, Leases } from "./claim.js";
+import { Claims, claimWaitMs, type LeaseGrant } from "./claim.js";
 import { busyMs, keepMs } from "./claim_policy.js";
 import { Commits } from "./commit.js";
-import { Bell } from "./condition.js";
-import { Turns } from "./handover.js";
-import type { Subscription } from "./job.js";
-import { Saver } from "./pool_commits.js";
-import { type Holder, Partition } from "./pool_partition.js";
+import { Condition } from "./condition.js";
+import { Handover } from "./handover.js";
+import type { Job } from "./job.js";
+import { PoolCommitter } from "./pool_commits.js";
+import { type PoolContext, PoolPartition } from "./pool_partition.js";
 
 /** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
@@ -21,19 +21,19 @@ const smallPageRecords = 32;
  * response, so small pages before that one are rarely cut, and a later claim brings any rest. Reading hundreds of such
  * partitions would take so long that the next response is full too, and a worker that fell behind once would stay behind.
  */
-const isProbablyWhole = (one: Claimed, all: Claimed[]): boolean => one !== all.at(-1) && one.claim.records.length < smallPageRecords && !one.claim.done;
+const isProbablyWhole = (grant: LeaseGrant, all: LeaseGrant[]): boolean => grant !== all.at(-1) && grant.claim.records.length < smallPageRecords && !grant.claim.done;
 
-export class ConcurrentWorker implements Holder {
-  readonly of: Subscription;
-  readonly leases: Leases;
-  readonly saver: Saver;
+export class PoolDispatcher implements PoolContext {
+  readonly job: Job;
+  readonly claims: Claims;
+  readonly committer: PoolCommitter;
   readonly #commits: Commits;
-  readonly #turns: Turns;
-  readonly #bell = new Bell();
+  readonly #handover: Handover;
+  readonly #condition = new Condition();
   /** Each with the end of its run. The one that has waited longest for a place is first. */
-  readonly #held = new Map<Partition, Promise<void>>();
-  readonly #places: number;
-  #free: number;
+  readonly #held = new Map<PoolPartition, Promise<void>>();
+  readonly #permits: number;
+  #freePermits: number;
   #retrying = 0;
   /** When a call last began. */
   #lastStartAt = 0;
@@ -43,51 +43,51 @@ export class ConcurrentWorker implements Holder {
   /** It is random, so that no sender can choose keys that wait for another's. */
   readonly #seed = Math.floor(Math.random() * 2 ** 32);
 
-  constructor(of: Subscription, name: string, concurrency: number) {
-    this.of = of;
-    this.leases = new Leases(of, name);
-    this.#commits = new Commits(of, this.leases);
-    this.saver = new Saver(of, this.#commits, this.offer);
-    this.#turns = new Turns(this.leases);
-    this.#free = this.#places = concurrency;
+  constructor(job: Job, name: string, concurrency: number) {
+    this.job = job;
+    this.claims = new Claims(job, name);
+    this.#commits = new Commits(job, this.claims);
+    this.committer = new PoolCommitter(job, this.#commits, this.startReadyCalls);
+    this.#handover = new Handover(this.claims);
+    this.#freePermits = this.#permits = concurrency;
   }
 
   async run(): Promise<void> {
-    const unlisten = onAbort(this.of.stop, () => this.#bell.ring());
+    const unlisten = onAbort(this.job.stop, () => this.#condition.notify());
     const reviews = setInterval(() => this.#review(), busyMs);
-    await this.#claimOn().catch(this.of.fail);
+    await this.#claimLoop().catch(this.job.fail);
     clearInterval(reviews);
     unlisten();
     await Promise.all(this.#held.values());
-    await this.saver.close();
+    await this.committer.close();
     await this.#commits.close();
-    await this.leases.close();
+    await this.claims.close();
   }
 
   /** Fills the free places, from one partition after the other. */
-  readonly offer = (): void => {
+  readonly startReadyCalls = (): void => {
     // A partition that starts an attempt moves to the end of the map, where the loop meets it again.
     for (const [partition, run] of this.#held) {
-      if (this.#free === 0) return;
+      if (this.#freePermits === 0) return;
       // Retries take at most half of the places, so that failing records leave room for the others.
-      const call = partition.start(this.#retrying < Math.max(1, this.#places >> 1));
+      const call = partition.start(this.#retrying < Math.max(1, this.#permits >> 1));
       if (!call) continue;
       const retries = call.retry ? 1 : 0;
-      this.#free--;
+      this.#freePermits--;
       this.#retrying += retries;
       this.#lastStartAt = this.#lastRecordAt = call.began;
       this.#held.delete(partition);
       this.#held.set(partition, run);
       call.ended.then(() => {
-        this.#free++;
+        this.#freePermits++;
         this.#retrying -= retries;
         const ms = performance.now() - call.began;
-        this.#turns.noteCall(ms);
-        this.leases.policy.noteHandlerTime(ms);
-        this.offer();
+        this.#handover.noteCall(ms);
+        this.claims.policy.noteHandlerTime(ms);
+        this.startReadyCalls();
       });
     }
-    if (this.#free > 0) this.#bell.ring();
+    if (this.#freePermits > 0) this.#condition.notify();
   };
 
   /** Returns 53 bits. Two keys with one hash merely wait for each other. */
@@ -102,32 +102,32 @@ export class ConcurrentWorker implements Holder {
     return (high >>> 11) * 2 ** 32 + (low >>> 0);
   }
 
-  async #claimOn(): Promise<void> {
-    const { stop } = this.of;
-    const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#places;
+  async #claimLoop(): Promise<void> {
+    const { stop } = this.job;
+    const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
     const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
     while (!stop.aborted) {
-      const waitMs = this.#free > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
-      const claimed = await this.leases.claim(claimRecords, waitMs, this.#free);
-      for (const one of claimed) this.#hold({ ...one, atEnd: one.atEnd || isProbablyWhole(one, claimed) });
-      this.offer();
+      const waitMs = this.#freePermits > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
+      const claimed = await this.claims.claim(claimRecords, waitMs, this.#freePermits);
+      for (const grant of claimed) this.#addPartition({ ...grant, atEnd: grant.atEnd || isProbablyWhole(grant, claimed) });
+      this.startReadyCalls();
       // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
-      if (claimed.length > 1) await this.#bell.until(() => stop.aborted || this.#free === this.#places, 1);
-      await this.#bell.until(() => stop.aborted || this.#free > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
+      if (claimed.length > 1) await this.#condition.waitUntil(() => stop.aborted || this.#freePermits === this.#permits, 1);
+      await this.#condition.waitUntil(() => stop.aborted || this.#freePermits > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
     }
   }
 
-  #hold(claimed: Claimed): void {
+  #addPartition(claimed: LeaseGrant): void {
     const earlier = [...this.#held.keys()].filter(({ lease }) => lease.partition === claimed.lease.partition);
-    const partition = new Partition(this, claimed, earlier.flatMap(({ calls }) => [...calls]));
-    const run = partition.run().catch(this.of.fail);
+    const partition = new PoolPartition(this, claimed, earlier.flatMap(({ calls }) => [...calls]));
+    const run = partition.run().catch(this.job.fail);
     this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
   }
 
   /** Tells whether a partition was claimed with others for a handler that has since turned too slow to get to it. */
-  #isSurplus({ lease, calls, window, unstartedSince = Infinity }: Partition, isBusy: boolean): boolean {
+  #isSurplus({ lease, calls, window, unstartedSince = Infinity }: PoolPartition, isBusy: boolean): boolean {
     // The next holder would count the attempts of a failing record from 1 again.
-    if (!lease.isShared || this.#free > 0 || calls.size > 0 || window.failing > 0) return false;
+    if (!lease.sharesMember || this.#freePermits > 0 || calls.size > 0 || window.failing > 0) return false;
     return isBusy || performance.now() > unstartedSince + busyMs;
   }
 
@@ -135,12 +135,12 @@ export class ConcurrentWorker implements Holder {
    * Tells whether a partition that was claimed with others should be drained before its turn ends. That is so if it waits for a
    * place, while the other waiting partitions have two records for each place.
    */
-  #canSpare(partition: Partition, held: Partition[]): boolean {
-    const waitsForPlace = ({ active, window }: Partition) => this.#free === 0 && active && window.canTake(false);
-    if (!partition.lease.isShared || !waitsForPlace(partition) || !this.leases.policy.sharesBacklogEarly()) return false;
+  #canSpare(partition: PoolPartition, held: PoolPartition[]): boolean {
+    const waitsForPermit = ({ active, window }: PoolPartition) => this.#freePermits === 0 && active && window.canTake(false);
+    if (!partition.lease.sharesMember || !waitsForPermit(partition) || !this.claims.policy.sharesBacklogEarly()) return false;
 
-    const waiting = held.filter((other) => other !== partition && waitsForPlace(other));
-    return waiting.reduce((records, { window }) => records + window.length, 0) >= 2 * this.#places;
+    const waiting = held.filter((other) => other !== partition && waitsForPermit(other));
+    return waiting.reduce((records, { window }) => records + window.length, 0) >= 2 * this.#permits;
   }
 
   /** Decides which partitions to give back. */
@@ -148,22 +148,22 @@ export class ConcurrentWorker implements Holder {
     const now = performance.now();
     const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
     if (held.some(({ window }) => window.length > 0)) this.#lastRecordAt = now;
-    const isBusy = this.#free === 0 && now > this.#lastStartAt + busyMs;
-    const kept = isBusy || now > this.#lastRecordAt + keepMs || !this.leases.keepsIdle ? 0 : this.leases.policy.maxKept;
+    const isBusy = this.#freePermits === 0 && now > this.#lastStartAt + busyMs;
+    const kept = isBusy || now > this.#lastRecordAt + keepMs || !this.claims.keepsIdle ? 0 : this.claims.policy.maxKept;
     for (const partition of held.filter(({ idle }) => idle).slice(kept)) partition.leave();
     try {
       for (const partition of held) {
-        if (this.#isSurplus(partition, isBusy) || this.leases.blocksOthers(partition.lease)) partition.leave();
+        if (this.#isSurplus(partition, isBusy) || this.claims.blocksOthers(partition.lease)) partition.leave();
         const canSpare = this.#canSpare(partition, held);
-        this.#turns.review(partition, held, canSpare);
+        this.#handover.review(partition, held, canSpare);
         if (canSpare && partition.draining) this.#sparedAt = now;
         partition.pages.dropOld();
         partition.reportTrimmed();
       }
     } catch (error) {
-      this.of.fail(error); // from `onTrimmed`
+      this.job.fail(error); // from `onTrimmed`
     }
-    this.offer();
-    this.#bell.ring();
+    this.startReadyCalls();
+    this.#condition.notify();
   }
 }

@@ -1,30 +1,30 @@
 // The commits of a concurrent worker, one at a time: the progress of all its windows, and the dead letters that are due.
 import { hasCode } from "../errors.js";
 import type { Outgoing } from "../record.js";
-import type { Lease } from "./claim.js";
-import type { Commits, Part } from "./commit.js";
-import { Bell } from "./condition.js";
-import { storeLetter } from "./failures.js";
-import type { Subscription } from "./job.js";
+import type { PartitionLease } from "./claim.js";
+import type { Commits, CommitWithRecords } from "./commit.js";
+import { Condition } from "./condition.js";
+import { storeFirstAcceptedVariant } from "./failures.js";
+import type { Job } from "./job.js";
 import { changedSince, type Progress, type Range } from "./ranges.js";
 import type { Window } from "./window.js";
 
 /** A partition whose progress is committed. */
-export interface Saved {
-  readonly lease: Lease;
+export interface CommitSource {
+  readonly lease: PartitionLease;
   readonly window: Window;
   /** The number of records that are done and not committed. */
-  unsaved: number;
+  uncommitted: number;
   /** When its progress was last committed. */
-  savedAt: number;
+  committedAt: number;
 }
 
-interface Letter {
-  source: Saved;
+interface DeadLetter {
+  source: CommitSource;
   offset: number;
   /** To be tried in order; see `deadLetters`. */
-  forms: Outgoing[];
-  end: (stored: boolean) => void;
+  variants: Outgoing[];
+  complete: (stored: boolean) => void;
 }
 
 /** The pause before a commit that nobody waits for. It lets one commit cover many records, and leaves time for claims. */
@@ -33,149 +33,150 @@ const delayMs = 100;
 const manyRanges = 500;
 const manyRangesMs = 4_000;
 /** The most letters in one transaction, and their length. */
-const maxLetters = 100;
-const letterChars = 256 << 10;
+const maxDeadLetters = 100;
+const maxDeadLetterChars = 256 << 10;
 
-const charsOf = ({ forms }: Letter): number => forms[0]?.json.length ?? 0;
+const charsOf = ({ variants }: DeadLetter): number => variants[0]?.json.length ?? 0;
 
-export class Saver {
-  readonly #of: Subscription;
+export class PoolCommitter {
+  readonly #job: Job;
   readonly #commits: Commits;
-  readonly #onSaved: () => void;
-  readonly #bell = new Bell();
-  readonly #changed = new Set<Saved>();
+  readonly #onCommitted: () => void;
+  readonly #condition = new Condition();
+  readonly #changed = new Set<CommitSource>();
   /** Those whose commit cannot wait, and those who wait for it. */
-  #urgent = new Set<Saved>();
+  #urgent = new Set<CommitSource>();
   readonly #waiters: (() => void)[] = [];
-  readonly #letters: Letter[] = [];
+  readonly #deadLetters: DeadLetter[] = [];
   #dueChars = 0;
   #closed = false;
   readonly #loop: Promise<void>;
 
-  constructor(of: Subscription, commits: Commits, onSaved: () => void) {
-    this.#of = of;
+  constructor(job: Job, commits: Commits, onCommitted: () => void) {
+    this.#job = job;
     this.#commits = commits;
-    this.#onSaved = onSaved;
-    this.#loop = this.#saveOn();
+    this.#onCommitted = onCommitted;
+    this.#loop = this.#commitLoop();
   }
 
   /** More letters wait than a few transactions can take. They have their records' content, so they must not pile up. */
   get isBehind(): boolean {
-    return this.#dueChars > 4 * letterChars;
+    return this.#dueChars > 4 * maxDeadLetterChars;
   }
 
   /** Call it when nobody waits for a commit any more. */
   async close(): Promise<void> {
     this.#closed = true;
-    this.#bell.ring();
+    this.#condition.notify();
     await this.#loop;
   }
 
   /** Commits a partition's progress in a moment. */
-  soon(source: Saved): void {
+  commitSoon(source: CommitSource): void {
     this.#changed.add(source);
-    this.#bell.ring();
+    this.#condition.notify();
   }
 
   /** Commits a partition's progress without a pause. */
-  hurry(source: Saved): void {
+  commitNow(source: CommitSource): void {
     this.#urgent.add(source);
-    this.#bell.ring();
+    this.#condition.notify();
   }
 
   /** Like `hurry`, but it waits for the commit. */
-  now(source: Saved): Promise<void> {
-    this.hurry(source);
+  commitAndWait(source: CommitSource): Promise<void> {
+    this.commitNow(source);
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
   /** Stores the dead letter of a record. Returns false if the record is still open. */
-  giveUp(source: Saved, offset: number, forms: Outgoing[]): Promise<boolean> {
-    return new Promise((end) => {
-      const letter = { source, offset, forms, end };
-      this.#letters.push(letter);
-      this.#dueChars += charsOf(letter);
-      this.#bell.ring();
+  storeDeadLetter(source: CommitSource, offset: number, variants: Outgoing[]): Promise<boolean> {
+    return new Promise((complete) => {
+      const deadLetter = { source, offset, variants, complete };
+      this.#deadLetters.push(deadLetter);
+      this.#dueChars += charsOf(deadLetter);
+      this.#condition.notify();
     });
   }
 
-  async #saveOn(): Promise<void> {
-    const cannotWait = () => this.#closed || this.#urgent.size > 0 || this.#letters.length > 0;
+  async #commitLoop(): Promise<void> {
+    const cannotWait = () => this.#closed || this.#urgent.size > 0 || this.#deadLetters.length > 0;
     for (;;) {
-      await this.#bell.until(() => cannotWait() || this.#changed.size > 0);
-      await this.#bell.until(cannotWait, delayMs);
+      await this.#condition.waitUntil(() => cannotWait() || this.#changed.size > 0);
+      await this.#condition.waitUntil(cannotWait, delayMs);
       if (this.#closed) return;
-      const [urgent, waiters, letters] = [this.#urgent, this.#waiters.splice(0), this.#takeLetters()];
+      const [urgent, waiters, deadLetters] = [this.#urgent, this.#waiters.splice(0), this.#takeDeadLetters()];
       this.#urgent = new Set();
       try {
-        const sources = new Set(letters.map(({ source }) => source));
-        await this.#saveProgress(new Set([...urgent, ...sources]));
-        await Promise.all(Array.from(sources, (source) => this.#saveLetters(source, letters.filter((letter) => letter.source === source))));
+        const sources = new Set(deadLetters.map(({ source }) => source));
+        await this.#commitProgress(new Set([...urgent, ...sources]));
+        await Promise.all(Array.from(sources, (source) => this.#commitDeadLetters(source, deadLetters.filter((each) => each.source === source))));
       } catch (error) {
-        this.#of.fail(error);
+        this.#job.fail(error);
       }
-      for (const { end } of letters) end(false); // unless it has ended
+      for (const { complete } of deadLetters) complete(false); // unless it has ended
       for (const resolve of waiters) resolve();
-      this.#onSaved();
+      this.#onCommitted();
     }
   }
 
-  async #saveProgress(sources: Set<Saved>): Promise<void> {
+  async #commitProgress(sources: Set<CommitSource>): Promise<void> {
     const now = performance.now();
     for (const source of this.#changed) {
-      if ((source.lease.saved?.done.length ?? 0) <= manyRanges || now > source.savedAt + manyRangesMs) sources.add(source);
+      if ((source.lease.committed?.done.length ?? 0) <= manyRanges || now > source.committedAt + manyRangesMs) sources.add(source);
     }
-    const all = Array.from(sources, (source) => ({ source, count: source.unsaved, lease: source.lease, ...source.window.progress() }));
+    const all = Array.from(sources, (source) => ({ source, count: source.uncommitted, lease: source.lease, ...source.window.progress() }));
     for (const source of sources) this.#changed.delete(source);
-    await this.#commits.commit(all.filter((move) => !move.lease.lost && isNew(move, move.lease.saved)));
+    await this.#commits.commit(all.filter((commit) => !commit.lease.lost && isNew(commit, commit.lease.committed)));
     for (const { source, count } of all) {
-      if (!source.lease.lost) source.unsaved -= count;
-      source.savedAt = now;
+      if (!source.lease.lost) source.uncommitted -= count;
+      source.committedAt = now;
     }
   }
 
   /** Returns as many letters as one transaction can take. Servers before 0.8 do not list letters that were stored together. */
-  #takeLetters(): Letter[] {
-    const most = this.#of.maxDoneRanges === undefined ? 1 : maxLetters;
+  #takeDeadLetters(): DeadLetter[] {
+    const most = this.#job.maxDoneRanges === undefined ? 1 : maxDeadLetters;
     let [count, chars] = [0, 0];
-    for (const letter of this.#letters) {
-      if (count === most || (count > 0 && chars + charsOf(letter) > letterChars)) break;
-      chars += charsOf(letter);
+    for (const deadLetter of this.#deadLetters) {
+      if (count === most || (count > 0 && chars + charsOf(deadLetter) > maxDeadLetterChars)) break;
+      chars += charsOf(deadLetter);
       count++;
     }
     this.#dueChars -= chars;
-    return this.#letters.splice(0, count);
+    return this.#deadLetters.splice(0, count);
   }
 
   /**
    * Stores a partition's letters together with a commit of just their offsets. The server takes that only while none of them
    * is done, so there is never a second letter, and after any failure the letters can be tried one by one.
    */
-  async #saveLetters({ lease }: Saved, letters: Letter[]): Promise<void> {
-    const together = letters.length > 1 && !lease.lost && !(await this.#commits.transact([partOf(lease, letters)]).catch(() => true));
-    for (const letter of letters) letter.end(together || (await this.#saveAlone(letter)));
+  async #commitDeadLetters({ lease }: CommitSource, deadLetters: DeadLetter[]): Promise<void> {
+    const together =
+      deadLetters.length > 1 && !lease.lost && !(await this.#commits.transact([toCommit(lease, deadLetters)]).catch(() => true));
+    for (const deadLetter of deadLetters) deadLetter.complete(together || (await this.#commitAlone(deadLetter)));
   }
 
-  async #saveAlone(letter: Letter): Promise<boolean> {
-    const { lease, window } = letter.source;
+  async #commitAlone(deadLetter: DeadLetter): Promise<boolean> {
+    const { lease, window } = deadLetter.source;
     if (lease.lost) return false;
     try {
-      if (!(await storeLetter(letter.forms, (forms) => this.#commits.transact([partOf(lease, [{ ...letter, forms }])])))) return true;
+      if (!(await storeFirstAcceptedVariant(deadLetter.variants, (variants) => this.#commits.transact([toCommit(lease, [{ ...deadLetter, variants }])])))) return true;
     } catch (error) {
       // If the server has refused the ranges of the progress, it has no room for this one either.
-      const crowded = lease.saved?.done.length === 0 && window.progress().done.length > 0;
+      const crowded = lease.committed?.done.length === 0 && window.progress().done.length > 0;
       if (!(crowded && hasCode(error, "invalid-argument"))) throw error;
     }
     // The letter of a record that is erased is refused as fenced too. Only the position shows what has happened.
-    return this.#commits.isDone(lease, letter.offset);
+    return this.#commits.isDone(lease, deadLetter.offset);
   }
 }
 
-const isNew = ({ nextOffset, done }: Progress, saved: Progress | undefined): boolean =>
-  nextOffset !== saved?.nextOffset || changedSince(done, saved.done).length > 0;
+const isNew = ({ nextOffset, done }: Progress, committed: Progress | undefined): boolean =>
+  nextOffset !== committed?.nextOffset || changedSince(done, committed.done).length > 0;
 
 /** Returns the first forms of letters, with a commit that leaves the position where it is. */
-function partOf(lease: Lease, letters: Letter[]): Part {
-  const done = letters.map(({ offset }): Range => [offset, offset]).sort(([a], [b]) => a - b);
-  return { lease, nextOffset: lease.position, done, records: letters.flatMap(({ forms }) => forms.slice(0, 1)) };
+function toCommit(lease: PartitionLease, deadLetters: DeadLetter[]): CommitWithRecords {
+  const done = deadLetters.map(({ offset }): Range => [offset, offset]).sort(([a], [b]) => a - b);
+  return { lease, nextOffset: lease.position, done, records: deadLetters.flatMap(({ variants }) => variants.slice(0, 1)) };
 }

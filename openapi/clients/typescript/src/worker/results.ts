@@ -1,16 +1,16 @@
 // How a serial worker commits a round with its results, and finds the record to blame if the server refuses them.
 import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
-import type { Lease } from "./claim.js";
-import { blamedCommit, type Commits, finishAll, type Part } from "./commit.js";
-import type { Subscription } from "./job.js";
-import type { Page } from "./pages.js";
+import type { PartitionLease } from "./claim.js";
+import { blamedCommit, type Commits, type CommitWithRecords, finishAll } from "./commit.js";
+import type { Job } from "./job.js";
+import type { RecordPage } from "./pages.js";
 import { splitForTransactions } from "./transaction_size.js";
 
 /** A page on its way through a round. Its records are removed as they are committed. */
-export interface Turn {
-  lease: Lease;
-  page: Page;
+export interface HandlerBatch {
+  lease: PartitionLease;
+  page: RecordPage;
   /** Of each record that is done and not committed. */
   results: Outgoing[][];
   /** Why the record after those has failed. Anything can be thrown, even undefined. */
@@ -23,42 +23,44 @@ export interface Turn {
  * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
  * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
  */
-export async function commitRound(of: Subscription, commits: Commits, round: Turn[]): Promise<void> {
-  const turns = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
-  const before = turns.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
-  const groups = await splitForTransactions(of, turns);
-  await finishAll(groups.map((group) => ("alone" in group ? commitTurn(of, commits, group.alone, group.counts) : commitTurns(of, commits, group.together))));
+export async function commitRound(job: Job, commits: Commits, round: HandlerBatch[]): Promise<void> {
+  const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+  const before = batches.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
+  const groups = await splitForTransactions(job, batches);
+  await finishAll(
+    groups.map((group) => ("alone" in group ? commitBatch(job, commits, group.alone, group.counts) : commitBatches(job, commits, group.together))),
+  );
 
   for (const { lease, page, calls, fetched } of before) {
-    if (!lease.lost) of.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
+    if (!lease.lost) job.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
   }
 }
 
 /** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
-async function commitTurns(of: Subscription, commits: Commits, all: Turn[]): Promise<void> {
-  let turns = all;
-  for (let refusals = 1; turns.length > 1; refusals++) {
-    const refusal = await commitTogether(commits, turns);
+async function commitBatches(job: Job, commits: Commits, all: HandlerBatch[]): Promise<void> {
+  let batches = all;
+  for (let refusals = 1; batches.length > 1; refusals++) {
+    const refusal = await commitTogether(commits, batches);
     if (!refusal) return;
 
-    if (!(await commits.endFencedLeases(turns, refusal, refusals))) {
-      const half = turns.length >> 1;
-      return finishAll([turns.slice(0, half), turns.slice(half)].map((some) => commitTurns(of, commits, some)));
+    if (!(await commits.endFencedLeases(batches, refusal, refusals))) {
+      const half = batches.length >> 1;
+      return finishAll([batches.slice(0, half), batches.slice(half)].map((some) => commitBatches(job, commits, some)));
     }
-    turns = turns.filter(({ lease }) => !lease.lost);
+    batches = batches.filter(({ lease }) => !lease.lost);
   }
-  if (turns[0]) await commitTurn(of, commits, turns[0], [turns[0].results.length]);
+  if (batches[0]) await commitBatch(job, commits, batches[0], [batches[0].results.length]);
 }
 
 /** Commits a turn in order, with `counts` records in each transaction. */
-async function commitTurn(of: Subscription, commits: Commits, turn: Turn, counts: number[]): Promise<void> {
+async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, counts: number[]): Promise<void> {
   try {
-    for (const count of counts) await commitInHalves(commits, turn, count);
+    for (const count of counts) await commitInHalves(commits, batch, count);
   } catch (error) {
-    const isBadResult = turn.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
-    if (!isBadResult || of.options.deadLetterTopic === undefined) throw error;
-    turn.failure = { error };
-    turn.results = [];
+    const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
+    if (!isBadResult || job.options.deadLetterTopic === undefined) throw error;
+    batch.failure = { error };
+    batch.results = [];
   }
 }
 
@@ -67,42 +69,42 @@ const blamesResultTopic = (error: unknown): boolean =>
   hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
 
 /** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
-export async function commitInHalves(commits: Commits, turn: Turn, count: number): Promise<void> {
-  if (turn.lease.lost) return;
+export async function commitInHalves(commits: Commits, batch: HandlerBatch, count: number): Promise<void> {
+  if (batch.lease.lost) return;
   try {
-    const failure = await commit(commits, [turn], count);
-    if (failure) turn.lease.lose(failure); // the next claim shows what is committed, and fences attempts that are still under way
+    const failure = await commit(commits, [batch], count);
+    if (failure) batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still under way
   } catch (error) {
     if (count <= 1) throw error;
     const half = count >> 1;
-    await commitInHalves(commits, turn, half);
-    await commitInHalves(commits, turn, count - half);
+    await commitInHalves(commits, batch, half);
+    await commitInHalves(commits, batch, count - half);
   }
 }
 
 /** Returns the server's refusal, if any. */
-async function commitTogether(commits: Commits, turns: Turn[]): Promise<OncelogError | undefined> {
-  const failure = await commit(commits, turns, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
+async function commitTogether(commits: Commits, batches: HandlerBatch[]): Promise<OncelogError | undefined> {
+  const failure = await commit(commits, batches, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
   if (isRefusal(failure)) return failure;
   // It may yet be stored, so smaller transactions could store the same results again.
-  if (failure) for (const { lease } of turns) lease.lose(failure);
+  if (failure) for (const { lease } of batches) lease.markLost(failure);
   return undefined;
 }
 
 /** Commits up to `count` records of each turn. Returns the error of a transaction that a new claim would fix. */
-async function commit(commits: Commits, turns: Turn[], count: number): Promise<Error | undefined> {
-  const parts = turns.map(({ lease, page, results }): Part => {
-    const share = results.slice(0, count);
-    return { lease, nextOffset: page.records[share.length]?.offset ?? page.nextOffset, done: [], records: share.flat() };
+async function commit(commits: Commits, batches: HandlerBatch[], count: number): Promise<Error | undefined> {
+  const partitionCommits = batches.map(({ lease, page, results }): CommitWithRecords => {
+    const included = results.slice(0, count);
+    return { lease, nextOffset: page.records[included.length]?.offset ?? page.nextOffset, done: [], records: included.flat() };
   });
-  if (parts.some(({ records }) => records.length > 0)) {
-    const failure = await commits.transact(parts);
+  if (partitionCommits.some(({ records }) => records.length > 0)) {
+    const failure = await commits.transact(partitionCommits);
     if (failure) return failure;
-  } else await commits.commit(parts);
-  for (const turn of turns.filter(({ lease }) => !lease.lost)) {
-    const committed = turn.results.splice(0, count);
-    turn.page.records = turn.page.records.slice(committed.length);
-    turn.failures = 0;
+  } else await commits.commit(partitionCommits);
+  for (const batch of batches.filter(({ lease }) => !lease.lost)) {
+    const committed = batch.results.splice(0, count);
+    batch.page.records = batch.page.records.slice(committed.length);
+    batch.failures = 0;
   }
   return undefined;
 }

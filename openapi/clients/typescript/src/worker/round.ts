@@ -2,8 +2,8 @@
 import { decodeCopy, type Outgoing } from "../record.js";
 import { busyMs, type ClaimPolicy } from "./claim_policy.js";
 import type { Inbox } from "./inbox.js";
-import type { Subscription } from "./job.js";
-import type { Turn } from "./results.js";
+import type { Job } from "./job.js";
+import type { HandlerBatch } from "./results.js";
 
 /** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
 export const roundMs = 1_000;
@@ -12,16 +12,16 @@ const roundChars = 256 << 10;
 const watchMs = 50;
 
 /** Commits the calls before a slow one, which is in the `current` turn. It takes over the `finished` turns. */
-type CommitEarly = (finished: Turn[], current: Turn) => Promise<void>;
+type CommitEarly = (finished: HandlerBatch[], current: HandlerBatch) => Promise<void>;
 
 export class Round {
-  readonly #of: Subscription;
+  readonly #job: Job;
   readonly #policy: ClaimPolicy;
   readonly #inbox: Inbox;
   readonly #commitEarly: CommitEarly;
   readonly #end = performance.now() + roundMs;
   /** The last is being handled. */
-  readonly #turns: Turn[] = [];
+  readonly #batches: HandlerBatch[] = [];
   #records = 0;
   #chars = 0;
   /** When the current call began, or the last one ended. */
@@ -29,47 +29,47 @@ export class Round {
   #hadSlowCall = false;
   #earlyCommit: Promise<void> | undefined;
 
-  constructor(of: Subscription, policy: ClaimPolicy, inbox: Inbox, commitEarly: CommitEarly) {
-    this.#of = of;
+  constructor(job: Job, policy: ClaimPolicy, inbox: Inbox, commitEarly: CommitEarly) {
+    this.#job = job;
     this.#policy = policy;
     this.#inbox = inbox;
     this.#commitEarly = commitEarly;
   }
 
   /** Handles the pages that `next` returns. Returns the turns that have yet to be committed. */
-  async run(next: () => Turn | undefined): Promise<Turn[]> {
+  async run(next: () => HandlerBatch | undefined): Promise<HandlerBatch[]> {
     const watch = setInterval(() => this.#commitIfCallIsSlow(), watchMs);
-    for (let turn = next(); turn; turn = this.#isOver() || this.#hadSlowCall ? undefined : next()) {
-      this.#turns.push(turn);
-      await this.#handle(turn);
+    for (let batch = next(); batch; batch = this.#isOver() || this.#hadSlowCall ? undefined : next()) {
+      this.#batches.push(batch);
+      await this.#handle(batch);
     }
     clearInterval(watch);
-    return this.#turns;
+    return this.#batches;
   }
 
   #isOver(): boolean {
-    const isFull = this.#records >= this.#of.maxRecords || this.#chars > roundChars || this.#callBoundary > this.#end;
-    return this.#of.stop.aborted || (this.#records > 0 && isFull);
+    const isFull = this.#records >= this.#job.maxRecords || this.#chars > roundChars || this.#callBoundary > this.#end;
+    return this.#job.stop.aborted || (this.#records > 0 && isFull);
   }
 
-  async #handle(turn: Turn): Promise<void> {
-    const { handle, options, maxRecords } = this.#of;
-    const { lease, page } = turn;
+  async #handle(batch: HandlerBatch): Promise<void> {
+    const { handle, options, maxRecords } = this.#job;
+    const { lease, page } = batch;
     const recordsAfterPage = this.#records + page.records.length;
     const hasRecords = page.records.length > 0;
     const began = performance.now();
     this.#callBoundary = began;
 
     for (const record of page.records) {
-      if (lease.lost || turn.failure || this.#isOver()) break;
-      let outcome: Outgoing[] | { error: unknown };
+      if (lease.lost || batch.failure || this.#isOver()) break;
+      let result: Outgoing[] | { error: unknown };
       try {
-        outcome = await handle(decodeCopy(lease.partition, record, options.raw));
+        result = await handle(decodeCopy(lease.partition, record, options.raw));
       } catch (error) {
-        outcome = { error };
+        result = { error };
       }
       if (this.#earlyCommit) await this.#earlyCommit; // it changes the turn
-      this.#endCall(turn, outcome);
+      this.#endCall(batch, result);
     }
 
     if (hasRecords) this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
@@ -78,30 +78,30 @@ export class Round {
     this.#inbox.limit = Math.min(maxRecords, 2 * managed);
   }
 
-  #endCall(turn: Turn, outcome: Outgoing[] | { error: unknown }): void {
+  #endCall(batch: HandlerBatch, result: Outgoing[] | { error: unknown }): void {
     const now = performance.now();
     if (now - this.#callBoundary >= busyMs) this.#hadSlowCall = true;
     this.#callBoundary = now;
 
-    if (turn.failure) return; // the early commit was refused for an earlier record, so this one comes again after it
-    if (!Array.isArray(outcome)) {
-      turn.failure = outcome;
+    if (batch.failure) return; // the early commit was refused for an earlier record, so this one comes again after it
+    if (!Array.isArray(result)) {
+      batch.failure = result;
       return;
     }
 
-    for (const { json } of outcome) this.#chars += json.length;
-    turn.results.push(outcome);
+    for (const { json } of result) this.#chars += json.length;
+    batch.results.push(result);
     this.#records++;
   }
 
   /** Acts on the first slow call that it sees. If it acted on all, a handler that is always slow would commit after each call. */
   #commitIfCallIsSlow(): void {
-    const current = this.#turns.at(-1);
+    const current = this.#batches.at(-1);
     if (!current || performance.now() - this.#callBoundary < busyMs) return;
-    if (this.#hadSlowCall && this.#turns.length === 1) return;
+    if (this.#hadSlowCall && this.#batches.length === 1) return;
 
     this.#hadSlowCall = true;
-    const finished = this.#turns.splice(0, this.#turns.length - 1);
-    this.#earlyCommit = this.#commitEarly(finished, current).catch(this.#of.fail);
+    const finished = this.#batches.splice(0, this.#batches.length - 1);
+    this.#earlyCommit = this.#commitEarly(finished, current).catch(this.#job.fail);
   }
 }

@@ -1,8 +1,8 @@
 // Divides a worker's results among transactions beforehand. The server would refuse one that exceeds its limits, and a
 // refused transaction fails its health check.
 import { type Outgoing, route } from "../record.js";
-import type { Shape } from "../topics.js";
-import type { Subscription } from "./job.js";
+import type { TopicMetadata } from "../topics.js";
+import type { Job } from "./job.js";
 
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
@@ -10,7 +10,7 @@ export const maxCommits = 1_000;
 /** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
 
-type TopicLimits = Pick<Shape, "partitions" | "maxBatchBytes">;
+type TopicLimits = Pick<TopicMetadata, "partitions" | "maxBatchBytes">;
 
 /** For a topic whose lookup has failed. The transaction reports the error. */
 const assumedLimits: TopicLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
@@ -32,10 +32,10 @@ interface Source {
 export type Group<T> = { together: T[] } | { alone: T; counts: number[] };
 
 /** No source is in two groups, so the groups can be committed in parallel. */
-export async function splitForTransactions<T extends Source>(of: Subscription, sources: T[]): Promise<Group<T>[]> {
+export async function splitForTransactions<T extends Source>(job: Job, sources: T[]): Promise<Group<T>[]> {
   const records: Outgoing[] = [];
   for (const { results } of sources) for (const sent of results) for (const record of sent) records.push(record);
-  const limits = await lookUpLimits(of, records);
+  const limits = await lookUpLimits(job, records);
   if (sources.length <= maxCommits && fitsHoweverRouted(records, [...limits.values()])) return [{ together: sources }];
 
   const groups: Group<T>[] = [];
@@ -52,7 +52,7 @@ export async function splitForTransactions<T extends Source>(of: Subscription, s
   return groups;
 }
 
-async function lookUpLimits({ topics, stop }: Subscription, records: Outgoing[]): Promise<Map<string, TopicLimits>> {
+async function lookUpLimits({ topics, stop }: Job, records: Outgoing[]): Promise<Map<string, TopicLimits>> {
   const limits = new Map<string, TopicLimits>();
   for (const { topic } of records) {
     if (!limits.has(topic)) limits.set(topic, await topics.get(topic, { signal: stop }).catch(() => assumedLimits));

@@ -10,13 +10,13 @@ const brakeAfter = 10;
 const waryFor = 10;
 
 /** Open records at consecutive offsets, which have one key. Only the first can start or finish, so a run never splits. */
-interface Run {
+interface SameKeyRange {
   first: number;
   last: number;
-  key: Key | undefined;
-  nextOfKey: Run | undefined;
+  key: PerKeyQueue | undefined;
+  nextOfKey: SameKeyRange | undefined;
   /** This and what follows describe the first record. It is queued while an earlier open record has its key. */
-  state: "queued" | "ready" | "under way" | "delayed";
+  state: "queued" | "ready" | "in flight" | "delayed";
   failures: number;
   /** The number of its newest attempt. */
   began: number;
@@ -25,10 +25,10 @@ interface Run {
 }
 
 /** A record key that has open records. */
-interface Key {
+interface PerKeyQueue {
   id: string | number;
-  first: Run;
-  last: Run;
+  first: SameKeyRange;
+  last: SameKeyRange;
   /** The `firstFailed` of its first dead letter since its last success; 0 if it has had none. */
   suspect: number;
 }
@@ -45,13 +45,13 @@ export interface Taken {
 export class Window {
   readonly #size: number;
   /** Ascending, because they are added in that order. */
-  readonly #runs = new Set<Run>();
-  readonly #byFirst = new Map<number, Run>();
-  readonly #keys = new Map<string | number, Key>();
-  #lowest: Run | undefined;
+  readonly #runs = new Set<SameKeyRange>();
+  readonly #byFirst = new Map<number, SameKeyRange>();
+  readonly #keys = new Map<string | number, PerKeyQueue>();
+  #lowest: SameKeyRange | undefined;
   /** The runs after the lowest. A new iterator would have to skip all that were deleted. */
   #higher = this.#runs.values();
-  #newestRun: Run | undefined;
+  #newestRun: SameKeyRange | undefined;
   #length = 0;
   #failing = 0;
   /** Every offset before it is open or done. */
@@ -61,8 +61,8 @@ export class Window {
   /** No run has been opened since reading passed one of those ranges. */
   #afterGap = false;
   /** The ready runs: the least failed first, and among those the oldest. */
-  readonly #untried: Run[] = [];
-  readonly #retries: Run[] = [];
+  readonly #untried: SameKeyRange[] = [];
+  readonly #retries: SameKeyRange[] = [];
   #attempts = 0;
   /** The highest number of an accepted attempt. */
   #accepted = 0;
@@ -171,7 +171,7 @@ export class Window {
       run = this.#tookNewest ? this.#untried.pop() : this.#untried.shift();
     }
     if (!run) return undefined;
-    run.state = "under way";
+    run.state = "in flight";
     run.began = ++this.#attempts;
     return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
   }
@@ -179,7 +179,7 @@ export class Window {
   /** Delays a record that is under way, until `wake`. */
   fail(offset: number): void {
     const run = this.#byFirst.get(offset);
-    if (run?.state !== "under way") return;
+    if (run?.state !== "in flight") return;
     run.state = "delayed";
     if (run.failures++ > 0) return;
     run.firstFailed = this.#attempts;
@@ -191,7 +191,7 @@ export class Window {
   /** Like `fail`, for a record whose attempt was never made. */
   postpone(offset: number): void {
     const run = this.#byFirst.get(offset);
-    if (run?.state === "under way") run.state = "delayed";
+    if (run?.state === "in flight") run.state = "delayed";
   }
 
   wake(offset: number): void {
@@ -205,7 +205,7 @@ export class Window {
     if (!run) return;
     if (accepted) this.#noteAccepted(run);
     const wasFirstOfKey = run.state !== "queued";
-    if (run.state === "ready") this.#lineOf(run).splice(this.#placeInLine(run), 1);
+    if (run.state === "ready") this.#readyQueueFor(run).splice(this.#sortedIndex(run), 1);
     if (run.failures > 0) this.#failing--;
     this.#length--;
     this.#byFirst.delete(offset);
@@ -259,7 +259,7 @@ export class Window {
 
   #open(offset: number, id: string | number | undefined): void {
     const key = id === undefined ? undefined : this.#keys.get(id);
-    const run: Run = { first: offset, last: offset, key, nextOfKey: undefined, state: "queued", failures: 0, began: 0, firstFailed: 0 };
+    const run: SameKeyRange = { first: offset, last: offset, key, nextOfKey: undefined, state: "queued", failures: 0, began: 0, firstFailed: 0 };
     this.#runs.add(run);
     this.#byFirst.set(offset, run);
     if (!this.#lowest) {
@@ -280,39 +280,39 @@ export class Window {
     this.#makeReady(run);
   }
 
-  #close(run: Run): void {
+  #close(run: SameKeyRange): void {
     this.#runs.delete(run);
     if (run === this.#newestRun) this.#newestRun = undefined;
     if (run === this.#lowest) this.#lowest = this.#higher.next().value;
   }
 
   /** Returns the run with a key's first open record. If there is none, it forgets the key. */
-  #firstOpen(key: Key): Run | undefined {
-    let run: Run | undefined = key.first;
+  #firstOpen(key: PerKeyQueue): SameKeyRange | undefined {
+    let run: SameKeyRange | undefined = key.first;
     while (run && run.first > run.last) run = run.nextOfKey;
     if (run) key.first = run;
     else this.#keys.delete(key.id);
     return run;
   }
 
-  #noteAccepted(run: Run): void {
+  #noteAccepted(run: SameKeyRange): void {
     this.#accepted = Math.max(this.#accepted, run.began);
     this.unbrake();
     if (run.failures === 0 && this.wary) this.#wary--;
     if (run.key) run.key.suspect = 0;
   }
 
-  #makeReady(run: Run): void {
-    this.#lineOf(run).splice(this.#placeInLine(run), 0, run);
+  #makeReady(run: SameKeyRange): void {
+    this.#readyQueueFor(run).splice(this.#sortedIndex(run), 0, run);
     run.state = "ready";
   }
 
-  #lineOf(run: Run): Run[] {
+  #readyQueueFor(run: SameKeyRange): SameKeyRange[] {
     return run.failures === 0 ? this.#untried : this.#retries;
   }
 
-  #placeInLine(run: Run): number {
-    return search(this.#lineOf(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
+  #sortedIndex(run: SameKeyRange): number {
+    return search(this.#readyQueueFor(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
   }
 
   /** A run always fits after one of the claim's ranges, or a restart could leave no room to read past failing records. */

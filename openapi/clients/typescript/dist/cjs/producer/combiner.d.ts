@@ -1,5 +1,5 @@
 import { type Attempt, type Request, type Schemas, type Server } from "../server.js";
-export type Stored = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
 /** A batch that has its sequence numbers. */
 export interface NumberedBatch {
     topic: string;
@@ -16,7 +16,7 @@ export declare class Combiner {
     #private;
     constructor(server: Server);
     /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
-    attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<Stored>>;
+    attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<BatchAck>>;
     /** Tells whether the batches that are ready now should share requests. */
     shouldCombine(): boolean;
 }

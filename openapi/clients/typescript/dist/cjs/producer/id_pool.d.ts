@@ -1,8 +1,8 @@
 import type { FenceHeader, Schemas, Server } from "../server.js";
-import { type Identities } from "./producer_id.js";
+import { type ProducerIds } from "./producer_id.js";
 export declare class IdPool {
     #private;
-    constructor(server: Server, sendIds: Identities);
+    constructor(server: Server, sendIds: ProducerIds);
     /**
      * Appends an encoded record. Returns undefined if no id is usable. The record is then not stored, and the caller must use
      * an idempotency key.

@@ -18,7 +18,7 @@ const maxIds = 64;
 /** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
 /** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
-const maxWaitShare = 0.9;
+const maxWaitFraction = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
@@ -53,17 +53,17 @@ class IdPool {
         if (this.#restores.check())
             this.#ids.clear();
         this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
-        const loan = this.#borrow(url) ?? (await this.#waitForId(url, deadline));
-        if (!loan)
+        const reserved = this.#reserve(url) ?? (await this.#waitForId(url, deadline));
+        if (!reserved)
             return undefined;
-        const body = `{"pid":${loan.id.pid},"epoch":${loan.epoch},"baseSeq":0,"records":[${record}]}`;
+        const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
         try {
             const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
             this.#noteSuccess(url);
             return ack;
         }
         catch (error) {
-            if (!(0, errors_js_1.hasAnyCode)(error, producer_id_js_1.needsNewId))
+            if (!(0, errors_js_1.hasAnyCode)(error, producer_id_js_1.newIdCodes))
                 throw error;
             this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
             if (!(0, errors_js_1.isRefusal)(error))
@@ -71,13 +71,13 @@ class IdPool {
             return undefined;
         }
         finally {
-            loan.id.busyIn.delete(url);
-            this.#lendToWaiters(url);
+            reserved.id.busyIn.delete(url);
+            this.#assignToWaiters(url);
             void this.#grow();
         }
     }
     /** Takes an id that no other call is using in the partition, if there is one. */
-    #borrow(url) {
+    #reserve(url) {
         const id = [...this.#ids].find(({ busyIn }) => !busyIn.has(url));
         if (!id)
             return undefined;
@@ -88,16 +88,16 @@ class IdPool {
     }
     #waitForId(url, deadline) {
         const began = performance.now();
-        const latestEnd = Math.min(began + maxWaitShare * (deadline - began), deadline - maxWaitMs);
+        const latestEnd = Math.min(began + maxWaitFraction * (deadline - began), deadline - maxWaitMs);
         const queue = this.#waiting.get(url) ?? { waiters: new Map(), lastSuccess: -Infinity };
         this.#waiting.set(url, queue);
         return new Promise((resolve) => {
-            const waiter = (loan) => {
+            const waiter = (reserved) => {
                 clearTimeout(timer);
                 queue.waiters.delete(waiter);
                 if (queue.waiters.size === 0)
                     this.#waiting.delete(url);
-                resolve(loan);
+                resolve(reserved);
             };
             const extendOrEndWait = () => {
                 const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
@@ -115,12 +115,12 @@ class IdPool {
             void this.#grow();
         });
     }
-    #lendToWaiters(url) {
+    #assignToWaiters(url) {
         for (const [waiter] of this.#waiting.get(url)?.waiters ?? []) {
-            const loan = this.#borrow(url);
-            if (!loan)
+            const reserved = this.#reserve(url);
+            if (!reserved)
                 return;
-            waiter(loan);
+            waiter(reserved);
         }
     }
     #noteSuccess(url) {
@@ -142,7 +142,7 @@ class IdPool {
         while (this.#waiting.size > 0 && this.#ids.size < this.#sizeLimit && performance.now() >= this.#growthPausedUntil) {
             await this.#addId().catch((error) => this.#pauseGrowth(error));
             for (const url of this.#waiting.keys())
-                this.#lendToWaiters(url);
+                this.#assignToWaiters(url);
         }
         this.#isGrowing = false;
         if (this.#ids.size > 0)

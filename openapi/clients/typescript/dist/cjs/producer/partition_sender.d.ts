@@ -1,30 +1,30 @@
 import { type Server } from "../server.js";
-import type { Shape, Topics } from "../topics.js";
-import type { Backlog, Sent } from "./buffer.js";
+import type { TopicMetadata, Topics } from "../topics.js";
+import type { PendingRecord, SendBuffer } from "./buffer.js";
 import type { Combiner } from "./combiner.js";
-import { type Identities, type Place } from "./producer_id.js";
+import { type Place, type ProducerIds } from "./producer_id.js";
 /** What the lanes of a client share. */
-export interface Shared {
+export interface SenderContext {
     server: Server;
     combiner: Combiner;
     topics: Topics;
-    backlog: Backlog;
+    buffer: SendBuffer;
     /** Returns the error that the program gets for a failed batch. */
-    explain(lane: Lane, error: unknown): unknown;
-    ids: Identities;
+    explain(sender: PartitionSender, error: unknown): unknown;
+    ids: ProducerIds;
     /** Called for the first failed batch of a named producer, after which the lane sends no more. */
-    onStopped(lane: Lane, error: unknown): void;
+    onStopped(sender: PartitionSender, error: unknown): void;
     /** Called when a lane has no more records, and its topic is closed. */
-    onClosed(lane: Lane): Promise<void>;
+    onClosed(sender: PartitionSender): Promise<void>;
 }
-export declare class Lane {
+export declare class PartitionSender {
     #private;
     readonly topic: string;
     readonly partition: number;
     /** After the last batch that is stored; undefined before the first is sent. */
-    place: Place | undefined;
+    position: Place | undefined;
     /** Ends when all records have an outcome. */
-    work: Promise<void> | undefined;
-    constructor(shared: Shared, topic: string, partition: number, { maxBatchBytes, inKafka }: Shape);
-    add(sent: Sent): void;
+    running: Promise<void> | undefined;
+    constructor(context: SenderContext, topic: string, partition: number, { maxBatchBytes, inKafka }: TopicMetadata);
+    add(pending: PendingRecord): void;
 }

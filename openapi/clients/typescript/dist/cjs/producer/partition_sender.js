@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Lane = void 0;
+exports.PartitionSender = void 0;
 // The records of one partition, from `send` to their outcome. These rules keep each record once and in order:
 //
 // - Up to five batches are in flight, counted from the oldest that has no outcome. The server remembers no more.
@@ -13,18 +13,18 @@ const gather_js_1 = require("./gather.js");
 const losses_js_1 = require("./losses.js");
 const producer_id_js_1 = require("./producer_id.js");
 const maxInFlight = 5;
-const maxBatch = 1_000;
+const maxBatchRecords = 1_000;
 const maxBatchChars = 512 << 10;
 /** Kafka has no higher epoch. */
 const maxEpoch = 32_766;
-class Lane {
+class PartitionSender {
     topic;
     partition;
     /** After the last batch that is stored; undefined before the first is sent. */
-    place;
+    position;
     /** Ends when all records have an outcome. */
-    work;
-    #shared;
+    running;
+    #context;
     #inKafka;
     /** Only a batch of a single record can be too large for the topic. */
     #maxChars;
@@ -32,8 +32,8 @@ class Lane {
     #waiting = [];
     #waitingChars = 0;
     /** The batches without an outcome, oldest first. */
-    #flight = [];
-    #identity;
+    #inflight = [];
+    #producerId;
     /** A request for an id has failed since the last batch was stored. */
     #idRequestFailed = false;
     /** How often the oldest batch has been given a new id. */
@@ -41,49 +41,49 @@ class Lane {
     /** The error after which a named producer stores nothing more here. */
     #failure;
     /** The topic has refused the last batch for that reason. */
-    #closed = false;
+    #isTopicClosed = false;
     /**
      * False if the last batch has failed, or if the topic may be missing, because a combined request does not create it. The next
      * batch is then sent alone, so that its failure does not pause combining for the other partitions.
      */
     #expectsSuccess;
-    constructor(shared, topic, partition, { maxBatchBytes, inKafka }) {
-        this.#shared = shared;
+    constructor(context, topic, partition, { maxBatchBytes, inKafka }) {
+        this.#context = context;
         this.#inKafka = inKafka;
         this.topic = topic;
         this.partition = partition;
         this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
-        this.#expectsSuccess = shared.topics.exists(topic);
+        this.#expectsSuccess = context.topics.exists(topic);
     }
-    add(sent) {
-        this.#waiting.push(sent);
-        this.#waitingChars += sent.record.json.length;
-        this.work ??= this.#work();
+    add(pending) {
+        this.#waiting.push(pending);
+        this.#waitingChars += pending.record.json.length;
+        this.running ??= this.#run();
         this.#sendAhead();
     }
-    async #work() {
+    async #run() {
         while (this.#waiting.length > 0) {
-            await (0, gather_js_1.gather)(() => this.#waiting.length, maxBatch);
-            this.#flight.push(this.#take());
-            for (let oldest = this.#flight[0]; oldest; oldest = this.#flight[0]) {
+            await (0, gather_js_1.gather)(() => this.#waiting.length, maxBatchRecords);
+            this.#inflight.push(this.#takeBatch());
+            for (let oldest = this.#inflight[0]; oldest; oldest = this.#inflight[0]) {
                 try {
-                    this.#resolve(oldest, await this.#store(oldest));
+                    this.#completeOldest(oldest, await this.#sendWithRetries(oldest));
                 }
                 catch (error) {
                     await this.#recover(oldest, error);
                 }
             }
         }
-        this.work = undefined;
-        if (this.#closed)
-            await this.#shared.onClosed(this);
+        this.running = undefined;
+        if (this.#isTopicClosed)
+            await this.#context.onClosed(this);
     }
     /** Makes a batch of the first waiting records. */
-    #take() {
+    #takeBatch() {
         let count = 0;
         let chars = 0;
         for (const { record } of this.#waiting) {
-            if (count === maxBatch || (count > 0 && chars + record.json.length > this.#maxChars))
+            if (count === maxBatchRecords || (count > 0 && chars + record.json.length > this.#maxChars))
                 break;
             chars += record.json.length;
             count++;
@@ -93,69 +93,69 @@ class Lane {
     }
     /** Sends full batches behind those in flight. Fewer records wait for the answers, so that they share one request. */
     #sendAhead() {
-        const flight = this.#flight;
-        while (this.#waiting.length >= maxBatch || this.#waitingChars > this.#maxChars) {
-            if (flight.length === 0 || flight.length >= maxInFlight || flight.some(({ first }) => !first || first.failed))
+        const inflight = this.#inflight;
+        while (this.#waiting.length >= maxBatchRecords || this.#waitingChars > this.#maxChars) {
+            if (inflight.length === 0 || inflight.length >= maxInFlight || inflight.some(({ firstAttempt }) => !firstAttempt || firstAttempt.failed))
                 return;
             // On a thin line, a batch could arrive long before the one ahead of it, be refused, and have to be sent again.
             // The size of the last batch serves as the estimate for the next one. The upload budget grows with the sizes that
             // were really sent, so it might never have room for a higher estimate.
-            if (!this.#shared.server.uplink.canSpare(flight.at(-1)?.first?.request.body?.length ?? 0))
+            if (!this.#context.server.uplink.canSpare(inflight.at(-1)?.firstAttempt?.request.body?.length ?? 0))
                 return;
-            if (!this.#shared.ids.isOwn(this.#identity))
+            if (!this.#context.ids.isOwn(this.#producerId))
                 return;
-            const batch = this.#take();
-            batch.first = this.#send(batch, flight);
-            flight.push(batch);
+            const batch = this.#takeBatch();
+            batch.firstAttempt = this.#sendOnce(batch, inflight);
+            inflight.push(batch);
         }
     }
     /** Numbers a batch to follow those `ahead` of it, and sends it once. */
-    #send(batch, ahead) {
+    #sendOnce(batch, ahead) {
         const { records, isNew = false } = batch;
         const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
         const json = records.map(({ record }) => record.json).join();
-        const body = `{"pid":${this.#identity?.pid},"epoch":${this.#identity?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
+        const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
         const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
         const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
-        const early = ahead.length > 0;
-        const mayCombine = isNew && !early && this.#expectsSuccess;
-        const first = { request, attempt: this.#shared.combiner.attempt(numbered, mayCombine), early, failed: false };
+        const isPipelined = ahead.length > 0;
+        const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
+        const firstAttempt = { request, attempt: this.#context.combiner.attempt(numbered, mayCombine), isPipelined, failed: false };
         batch.isNew = false;
-        first.attempt.then((attempt) => {
-            first.failed = "error" in attempt;
+        firstAttempt.attempt.then((attempt) => {
+            firstAttempt.failed = "error" in attempt;
         });
-        return first;
+        return firstAttempt;
     }
     /** Sends the oldest batch until it is stored, is refused, or has been tried for too long. */
-    async #store(oldest) {
-        if (!this.#flight.some(({ first }) => first))
-            await this.#identify();
-        oldest.first ??= this.#send(oldest, []);
+    async #sendWithRetries(oldest) {
+        if (!this.#inflight.some(({ firstAttempt }) => firstAttempt))
+            await this.#ensureProducerId();
+        oldest.firstAttempt ??= this.#sendOnce(oldest, []);
         this.#sendAhead();
-        const { request, early } = oldest.first;
-        const attempt = await oldest.first.attempt;
+        const { request, isPipelined } = oldest.firstAttempt;
+        const attempt = await oldest.firstAttempt.attempt;
         if ("answer" in attempt)
             return attempt.answer;
         // An early batch may have been refused only because it came before its turn.
-        const counted = early && (0, errors_js_1.isRefusal)(attempt.error) ? undefined : attempt;
-        return this.#shared.server.call("POST", this.#url, { ...request, deadline: this.#deadline }, counted);
+        const counted = isPipelined && (0, errors_js_1.isRefusal)(attempt.error) ? undefined : attempt;
+        return this.#context.server.call("POST", this.#url, { ...request, deadline: this.#deadline }, counted);
     }
     /** Gets a producer id if the lane needs one. No batch has been sent under its present numbers. */
-    async #identify() {
-        const { ids, topics } = this.#shared;
+    async #ensureProducerId() {
+        const { ids, topics } = this.#context;
         if (this.#failure)
             throw (0, errors_js_1.stopped)(this.#failure);
-        if (ids.isOwn(this.#identity))
+        if (ids.isOwn(this.#producerId))
             return;
-        this.#giveUpId();
+        this.#discardId();
         const deadline = this.#deadlineForId();
         try {
             // The server could take the numbers of a new lane for a retry.
             if ((await topics.get(this.topic, { deadline })).closedAt)
-                throw closed(this.topic);
-            const identity = await ids.current(deadline);
-            this.place = await ids.place(this.topic, this.partition, deadline);
-            this.#identity = identity;
+                throw topicClosedError(this.topic);
+            const producerId = await ids.current(deadline);
+            this.position = await ids.startPosition(this.topic, this.partition, deadline);
+            this.#producerId = producerId;
         }
         catch (error) {
             this.#idRequestFailed = true;
@@ -170,36 +170,36 @@ class Lane {
      */
     #deadlineForId() {
         const mayHaveWaited = this.#nextSeq > 0 || this.#deadline < performance.now();
-        return mayHaveWaited && !this.#idRequestFailed ? this.#shared.server.deadline() : this.#deadline;
+        return mayHaveWaited && !this.#idRequestFailed ? this.#context.server.deadline() : this.#deadline;
     }
     /** Fails the waiting records whose time is up. Otherwise each of their batches would wait for a timeout of its own. */
     #rejectOverdue(error) {
-        const overdue = this.#shared.backlog.rejectOverdue(this.#waiting, performance.now(), error);
+        const overdue = this.#context.buffer.rejectOverdue(this.#waiting, performance.now(), error);
         for (const { record } of overdue)
             this.#waitingChars -= record.json.length;
     }
-    #resolve(oldest, stored) {
-        this.#flight.shift();
-        this.#closed = this.#idRequestFailed = false;
+    #completeOldest(oldest, ack) {
+        this.#inflight.shift();
+        this.#isTopicClosed = this.#idRequestFailed = false;
         this.#renumberings = 0;
         this.#expectsSuccess = true;
-        this.place = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: stored.lastOffset };
-        this.#acknowledge(oldest, stored);
+        this.position = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: ack.lastOffset };
+        this.#acknowledge(oldest, ack);
     }
     #acknowledge({ records }, { baseOffset, duplicate }) {
-        records.forEach((sent, i) => {
-            this.#shared.backlog.resolve(sent, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+        records.forEach((pending, i) => {
+            this.#context.buffer.resolve(pending, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
         });
     }
     #reject({ records }, error) {
-        const { ids, topics, explain, onStopped } = this.#shared;
+        const { ids, topics, explain, onStopped } = this.#context;
         const explained = explain(this, error);
         if (ids.name === undefined)
             topics.noteFailedWrite(this.topic, this.partition, error);
         else if (error === this.#failure)
             onStopped(this, explained);
-        for (const sent of records)
-            this.#shared.backlog.reject(sent, explained);
+        for (const pending of records)
+            this.#context.buffer.reject(pending, explained);
     }
     /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
     async #recover(oldest, error) {
@@ -208,14 +208,14 @@ class Lane {
         if (error instanceof errors_js_1.OncelogError) {
             this.#warnOfLoss(error);
             const { code, problem } = error;
-            if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#identity?.epoch) {
+            if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#producerId?.epoch) {
                 // The server has said how far the producer had come, and takes no more from it.
                 if (problem.lastSeq >= this.#nextSeq + records.length - 1)
-                    return this.#resolve(oldest, { baseOffset: null, lastOffset: null, duplicate: true });
+                    return this.#completeOldest(oldest, { baseOffset: null, lastOffset: null, duplicate: true });
                 error.outcome = "not-applied";
             }
             // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
-            if (oldest.first?.early && error.retryable && !producer_id_js_1.needsNewId.includes(code))
+            if (oldest.firstAttempt?.isPipelined && error.retryable && !producer_id_js_1.newIdCodes.includes(code))
                 error.outcome = "unknown";
             if ((0, errors_js_1.isTooLargeAfterLoss)(error) && (await this.#isOldestMissing()))
                 error.outcome = "not-applied";
@@ -224,27 +224,27 @@ class Lane {
             return this.#abandon(oldest, error);
         // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
         const half = records.length >> 1;
-        this.#flight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+        this.#inflight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
     }
     /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
     #warnOfLoss(refusal) {
-        if (!this.#identity || this.#shared.ids.name !== undefined)
+        if (!this.#producerId || this.#context.ids.name !== undefined)
             return;
-        const kept = (0, losses_js_1.countKeptRecords)(refusal, this.#identity.epoch, this.#inKafka);
+        const kept = (0, losses_js_1.countKeptRecords)(refusal, this.#producerId.epoch, this.#inKafka);
         if (kept !== undefined && kept < this.#nextSeq)
-            (0, losses_js_1.reportLoss)(this.#identity, this.topic, this.partition, this.#nextSeq - kept);
+            (0, losses_js_1.reportLoss)(this.#producerId, this.topic, this.partition, this.#nextSeq - kept);
     }
     /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
     async #isOldestMissing() {
-        if (!this.#identity)
+        if (!this.#producerId)
             return false;
-        const { server } = this.#shared;
-        const { pid, epoch } = this.#identity;
+        const { server } = this.#context;
+        const { pid, epoch } = this.#producerId;
         const url = (0, server_js_1.path)("topics", this.topic, "partitions", this.partition, "producers", pid);
         const endsBeforeOldest = (lastEpoch, lastSeq) => lastEpoch < epoch || (lastEpoch === epoch && lastSeq < this.#nextSeq);
         try {
-            const stored = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
-            return endsBeforeOldest(stored.epoch, stored.lastSeq);
+            const state = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
+            return endsBeforeOldest(state.epoch, state.lastSeq);
         }
         catch (error) {
             if (!(error instanceof errors_js_1.OncelogError))
@@ -258,20 +258,20 @@ class Lane {
     }
     /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
     async #abandon(oldest, error) {
-        const ended = await this.#endStranded(error);
-        this.#closed = (0, errors_js_1.hasCode)(error, "topic-closed");
+        const undecidedBatches = await this.#removeUndecidedBatches(error);
+        this.#isTopicClosed = (0, errors_js_1.hasCode)(error, "topic-closed");
         this.#endSequence(error);
-        const mayRenumber = !this.#failure && ended.length === 0 && blamesNumbers(error);
+        const mayRenumber = !this.#failure && undecidedBatches.length === 0 && blamesSequence(error);
         if (mayRenumber && (await this.#waitToRenumber()))
             return;
         this.#renumberings = 0;
-        this.#flight.shift();
+        this.#inflight.shift();
         this.#reject(oldest, error);
-        for (const { batch, attempt } of ended) {
+        for (const { batch, attempt } of undecidedBatches) {
             if (attempt && "answer" in attempt)
                 this.#acknowledge(batch, attempt.answer);
             else
-                this.#reject(batch, undecided(error));
+                this.#reject(batch, undecidedError(error));
         }
     }
     /**
@@ -290,28 +290,28 @@ class Lane {
     }
     /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
     #endSequence(error) {
-        const { ids } = this.#shared;
-        for (const batch of this.#flight)
-            batch.first = undefined;
+        const { ids } = this.#context;
+        for (const batch of this.#inflight)
+            batch.firstAttempt = undefined;
         if (ids.name !== undefined)
             this.#failure ??= error; // a name has only one sequence
-        else if ((0, errors_js_1.hasAnyCode)(error, producer_id_js_1.collisions))
+        else if ((0, errors_js_1.hasAnyCode)(error, producer_id_js_1.collisionCodes))
             ids.noteCopy();
-        else if ((0, errors_js_1.hasAnyCode)(error, [...producer_id_js_1.needsNewId, "forbidden"]))
-            this.#giveUpId();
+        else if ((0, errors_js_1.hasAnyCode)(error, [...producer_id_js_1.newIdCodes, "forbidden"]))
+            this.#discardId();
         else
-            this.#fence();
+            this.#bumpEpoch();
     }
     /**
      * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
      * new numbers could store it twice, so it removes them from the flight and returns them.
      */
-    async #endStranded(error) {
-        const behind = await Promise.all(this.#flight.slice(1).map(async (batch) => ({ batch, attempt: await batch.first?.attempt })));
-        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, producer_id_js_1.collisions) && !(0, errors_js_1.isRefusal)(attempt.error));
+    async #removeUndecidedBatches(error) {
+        const behind = await Promise.all(this.#inflight.slice(1).map(async (batch) => ({ batch, attempt: await batch.firstAttempt?.attempt })));
+        const mayBeStored = (attempt) => "answer" in attempt || !(0, errors_js_1.isRefusal)(error) || ((0, errors_js_1.hasAnyCode)(error, producer_id_js_1.collisionCodes) && !(0, errors_js_1.isRefusal)(attempt.error));
         if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
             return [];
-        this.#flight.length = 1;
+        this.#inflight.length = 1;
         return behind;
     }
     /**
@@ -319,38 +319,38 @@ class Lane {
      * A new id would not do: the server learns of an epoch only from a batch that it stores, so a record that was given up
      * before this failure could still be stored under the old id.
      */
-    #fence() {
-        if (this.#identity && this.#identity.epoch < maxEpoch)
-            this.#identity = { ...this.#identity, epoch: this.#identity.epoch + 1 };
+    #bumpEpoch() {
+        if (this.#producerId && this.#producerId.epoch < maxEpoch)
+            this.#producerId = { ...this.#producerId, epoch: this.#producerId.epoch + 1 };
         else
-            this.#giveUpId();
-        this.place = producer_id_js_1.start;
+            this.#discardId();
+        this.position = producer_id_js_1.initialPosition;
     }
     /** Starts again at 0 under a new id, for when the old one is of no more use. */
-    #giveUpId() {
-        if (this.#identity)
-            this.#shared.ids.giveUp(this.#identity);
-        this.#identity = undefined;
+    #discardId() {
+        if (this.#producerId)
+            this.#context.ids.discard(this.#producerId);
+        this.#producerId = undefined;
     }
     /** The batches behind the oldest end with it, so it is tried for as long as the newest of their records may be. */
     get #deadline() {
-        return this.#flight.at(-1)?.records.at(-1)?.deadline ?? 0;
+        return this.#inflight.at(-1)?.records.at(-1)?.deadline ?? 0;
     }
     get #nextSeq() {
-        return this.place?.nextSeq ?? 0;
+        return this.position?.nextSeq ?? 0;
     }
     get #url() {
         return (0, server_js_1.path)("topics", this.topic, "partitions", this.partition, "batches");
     }
 }
-exports.Lane = Lane;
-const blamesNumbers = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, producer_id_js_1.needsNewId);
-const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !blamesNumbers(error);
-function closed(topic) {
+exports.PartitionSender = PartitionSender;
+const blamesSequence = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, producer_id_js_1.newIdCodes);
+const isBadContent = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.blamesContent)(error) && !blamesSequence(error);
+function topicClosedError(topic) {
     return new errors_js_1.OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);
 }
 /** Returns the error for a batch that was in flight behind one that has failed. */
-function undecided(failure) {
+function undecidedError(failure) {
     if (!(failure instanceof errors_js_1.OncelogError))
         return failure;
     const detail = `this record may or may not be stored, because it was sent behind a record that has failed: ${failure.message}`;

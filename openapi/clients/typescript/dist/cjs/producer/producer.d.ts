@@ -1,8 +1,8 @@
 import { type Ack, type SendOptions } from "../record.js";
 import type { Server } from "../server.js";
 import { type Topics } from "../topics.js";
-import type { Backlog } from "./buffer.js";
-import type { Identities, Place } from "./producer_id.js";
+import type { SendBuffer } from "./buffer.js";
+import type { Place, ProducerIds } from "./producer_id.js";
 export interface ProducerOptions {
     /**
      * A name that no other running program uses. The server remembers what `send` has stored under it. The client claims it
@@ -18,15 +18,15 @@ export interface ProducerOptions {
 }
 export declare class Producer {
     #private;
-    constructor(server: Server, topics: Topics, backlog: Backlog, ids: Identities, { producer: name, resume }: ProducerOptions);
+    constructor(server: Server, topics: Topics, buffer: SendBuffer, ids: ProducerIds, { producer: name, resume }: ProducerOptions);
     send(topic: string, value: unknown, options: SendOptions): Promise<Ack>;
     /** Takes no more records, flushes, and checks a resumed input. */
     close(): Promise<void>;
     /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
     checkInputStored(topic?: string): Promise<void>;
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
-    settle(topic: string): Promise<unknown[]>;
+    flushTopic(topic: string): Promise<unknown[]>;
     /** Forgets a topic once `end` has closed or deleted it. */
-    ending<T>(topic: string, end: () => Promise<T>): Promise<T>;
+    endTopic<T>(topic: string, end: () => Promise<T>): Promise<T>;
     place(topic: string, partition: number): Promise<Place>;
 }

@@ -1,14 +1,14 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Identities = exports.RestoreDetector = exports.needsNewId = exports.collisions = exports.start = void 0;
+exports.ProducerIds = exports.RestoreDetector = exports.newIdCodes = exports.collisionCodes = exports.initialPosition = void 0;
 // The producer ids under which a client numbers its records.
 const server_js_1 = require("../server.js");
 const deadline_js_1 = require("../transport/deadline.js");
-exports.start = { nextSeq: 0, lastOffset: null };
+exports.initialPosition = { nextSeq: 0, lastOffset: null };
 /** These refusals mean that a copy of the program has used the producer id. */
-exports.collisions = ["sequence-reused", "sequence-overlap", "producer-fenced"];
+exports.collisionCodes = ["sequence-reused", "sequence-overlap", "producer-fenced"];
 /** After these refusals, a producer without a name can go on under a new id. */
-exports.needsNewId = [...exports.collisions, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
+exports.newIdCodes = [...exports.collisionCodes, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 /** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
 const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
@@ -24,10 +24,10 @@ class RestoreDetector {
     }
 }
 exports.RestoreDetector = RestoreDetector;
-class Identities {
+class ProducerIds {
     name;
     /** A lane or a topic has gone, so the places from the claim may be out of date. */
-    placesAreStale = false;
+    positionsAreStale = false;
     /** The id and epoch that the claim of the name has returned; undefined until then. */
     namedId;
     #server;
@@ -40,7 +40,7 @@ class Identities {
     }
     /** Returns the id that lanes begin with. */
     async current(deadline = this.#server.deadline()) {
-        const [claim, copies] = [this.#claimed(), this.#copies];
+        const [claim, copies] = [this.#startClaim(), this.#copies];
         const { pid, epoch } = await claim.wait(deadline);
         return { pid, epoch, claim, copies };
     }
@@ -52,25 +52,25 @@ class Identities {
         return true;
     }
     /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
-    async claimedPlaces() {
-        return (await this.#claimed().wait(this.#server.deadline())).partitions ?? [];
+    async claimedPositions() {
+        return (await this.#startClaim().wait(this.#server.deadline())).partitions ?? [];
     }
     /** Returns where the sequence of a new lane begins. */
-    async place(topic, partition, deadline = this.#server.deadline()) {
+    async startPosition(topic, partition, deadline = this.#server.deadline()) {
         if (this.name === undefined)
-            return exports.start;
-        let producer = await this.#claimed().wait(deadline);
-        if (this.placesAreStale) {
+            return exports.initialPosition;
+        let producer = await this.#startClaim().wait(deadline);
+        if (this.positionsAreStale) {
             producer = await this.#server.call("GET", (0, server_js_1.path)("producers", this.name), { member: "pid", deadline });
         }
         const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
-        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : exports.start;
+        return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : exports.initialPosition;
     }
     /**
      * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
      * take a record that equals the lane's first one for a retry, and would not store it.
      */
-    giveUp({ claim }) {
+    discard({ claim }) {
         if (this.#claim === claim)
             this.#claim = undefined;
     }
@@ -79,9 +79,9 @@ class Identities {
      * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
      * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
      */
-    isOwn(identity) {
+    isOwn(producerId) {
         this.checkForRestore();
-        return identity?.copies === this.#copies;
+        return producerId?.copies === this.#copies;
     }
     checkForRestore() {
         if (this.#restores.check())
@@ -94,7 +94,7 @@ class Identities {
         this.#copies++;
         this.#claim = undefined;
     }
-    #claimed() {
+    #startClaim() {
         if (!this.#claim) {
             const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", (0, server_js_1.path)("producers", this.name)];
             // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
@@ -110,4 +110,4 @@ class Identities {
         return this.#claim;
     }
 }
-exports.Identities = Identities;
+exports.ProducerIds = ProducerIds;

@@ -4,17 +4,17 @@
 // Some proxies, such as Traefik, respond with 404 while the server restarts. They do the same if the URL is wrong, or if they
 // block a route that the client can do without. A retry is therefore worthwhile only on a route that has worked.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.ServedRoutes = void 0;
+exports.WorkingRoutes = void 0;
 /** 499 is what nginx and Traefik report for a connection that was closed. */
 const noRouteStatuses = [404, 405, 421, 499];
 /** A collection, followed by the name or number of one of its members. */
-const memberOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
+const itemOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
 /** Leaves out the query, names and numbers. A new topic then shares the routes of the others, and their number stays small. */
 function routeOf(method, path) {
-    return `${method} ${path.replace(/\?.*/, "").replace(memberOfCollection, "/$1/*")}`;
+    return `${method} ${path.replace(/\?.*/, "").replace(itemOfCollection, "/$1/*")}`;
 }
 /** The routes on which a request of this client has succeeded. */
-class ServedRoutes {
+class WorkingRoutes {
     #routes = new Set();
     noteSuccess(method, path) {
         this.#routes.add(routeOf(method, path));
@@ -24,4 +24,4 @@ class ServedRoutes {
         return noRouteStatuses.includes(status) && this.#routes.has(routeOf(method, path));
     }
 }
-exports.ServedRoutes = ServedRoutes;
+exports.WorkingRoutes = WorkingRoutes;

@@ -41,14 +41,14 @@ export declare class ClaimPolicy {
      * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
      * each free call. The limit on records leaves the rest of a burst to other workers.
      */
-    planClaim(now: number, freePlaces: number, maxRecords: number): ClaimSize;
+    planClaim(now: number, freePermits: number, maxRecords: number): ClaimSize;
     /**
      * Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers. In a small topic,
      * one claim for its free calls may have taken them all.
      */
     sharesBacklogEarly(): boolean;
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
-    partitionsForHandlerSpeed(now: number, freePlaces: number): number;
+    partitionsForHandlerSpeed(now: number, freePermits: number): number;
     keepsIdlePartitions(now: number): boolean;
     /**
      * Returns the size limit for the response to a claim. If claims bring all records and each waits for a slow write, the worker

@@ -1,7 +1,7 @@
-export declare class Bell {
+export declare class Condition {
     #private;
     /** Wakes those whose conditions hold now. */
-    ring(): void;
+    notify(): void;
     /** Waits until the condition has held at a ring, but at most for `ms`. */
-    until(condition: () => boolean, ms?: number): Promise<void>;
+    waitUntil(isReady: () => boolean, ms?: number): Promise<void>;
 }

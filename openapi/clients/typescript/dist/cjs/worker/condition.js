@@ -1,29 +1,29 @@
 "use strict";
 // Waiting for a state that other tasks change.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Bell = void 0;
-class Bell {
-    #sleepers = new Set();
+exports.Condition = void 0;
+class Condition {
+    #waiters = new Set();
     /** Wakes those whose conditions hold now. */
-    ring() {
-        for (const { condition, wake } of this.#sleepers)
-            if (condition())
+    notify() {
+        for (const { isReady, wake } of this.#waiters)
+            if (isReady())
                 wake();
     }
     /** Waits until the condition has held at a ring, but at most for `ms`. */
-    async until(condition, ms = Infinity) {
-        if (condition())
+    async waitUntil(isReady, ms = Infinity) {
+        if (isReady())
             return;
         await new Promise((resolve) => {
             const wake = () => {
-                this.#sleepers.delete(sleeper);
+                this.#waiters.delete(waiter);
                 clearTimeout(timer);
                 resolve();
             };
-            const sleeper = { condition, wake };
+            const waiter = { isReady, wake };
             const timer = ms === Infinity ? undefined : setTimeout(wake, ms);
-            this.#sleepers.add(sleeper);
+            this.#waiters.add(waiter);
         });
     }
 }
-exports.Bell = Bell;
+exports.Condition = Condition;

@@ -10,5 +10,5 @@ export declare function checkDeadLetterTopic(server: Server, topic: string, sign
  * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
  * partition for ever. So the second has only them and the record key, and the third is as short as can be.
  */
-export declare function deadLetters(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
+export declare function deadLetterVariants(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
 export declare function reasonOf(error: unknown, maxLength: number): string;

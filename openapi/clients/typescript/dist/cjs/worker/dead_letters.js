@@ -1,7 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkDeadLetterTopic = checkDeadLetterTopic;
-exports.deadLetters = deadLetters;
+exports.deadLetterVariants = deadLetterVariants;
 exports.reasonOf = reasonOf;
 // Dead letters: what a worker stores in place of a record that it gives up.
 const errors_js_1 = require("../errors.js");
@@ -30,7 +30,7 @@ async function checkDeadLetterTopic(server, topic, signal) {
  * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
  * partition for ever. So the second has only them and the record key, and the third is as short as can be.
  */
-function deadLetters(topic, record, origin, consumer, error) {
+function deadLetterVariants(topic, record, origin, consumer, error) {
     const { keyBase64, value, valueText, valueBase64, contentType } = record;
     const key = keyBase64 === undefined ? record.key : (0, record_js_1.fromBase64)(keyBase64);
     const added = { "oncelog-origin": origin, "oncelog-error": reasonOf(error, 1000), "oncelog-consumer": consumer };

@@ -1,6 +1,6 @@
 import { type Outgoing } from "../record.js";
 import type { Schemas } from "../server.js";
-import type { Subscription } from "./job.js";
+import type { Job } from "./job.js";
 /** A failed attempt. Anything can be thrown, even undefined. */
 export interface Failure {
     partition: number;
@@ -18,11 +18,11 @@ export interface Failure {
  * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
  * place of a function stops them at once.
  */
-export declare function countFailure(of: Subscription, { partition, record, attempt, error, shed }: Failure): {
+export declare function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): {
     delayMs: number;
-    letters?: Outgoing[];
+    variants?: Outgoing[];
 };
 /** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
-export declare function logStoredLetter(of: Subscription, { partition, record, attempt, error }: Failure): void;
+export declare function logStoredDeadLetter(job: Job, { partition, record, attempt, error }: Failure): void;
 /** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
-export declare function storeLetter<T>(letters: Outgoing[], store: (letter: Outgoing[]) => Promise<T>): Promise<T>;
+export declare function storeFirstAcceptedVariant<T>(variants: Outgoing[], store: (variant: Outgoing[]) => Promise<T>): Promise<T>;

@@ -1,8 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.countFailure = countFailure;
-exports.logStoredLetter = logStoredLetter;
-exports.storeLetter = storeLetter;
+exports.logStoredDeadLetter = logStoredDeadLetter;
+exports.storeFirstAcceptedVariant = storeFirstAcceptedVariant;
 // What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
 const errors_js_1 = require("../errors.js");
 const generators_js_1 = require("../generators.js");
@@ -17,14 +17,14 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
  * place of a function stops them at once.
  */
-function countFailure(of, { partition, record, attempt, error, shed }) {
-    const { deadLetterTopic, maxAttempts = 10, onError, raw } = of.options;
-    const { retryDelayMs } = of;
+function countFailure(job, { partition, record, attempt, error, shed }) {
+    const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
+    const { retryDelayMs } = job;
     if (error instanceof generators_js_1.GeneratorError) {
-        of.fail(error);
+        job.fail(error);
         return { delayMs: retryDelayMs };
     }
-    const origin = originOf(of, partition, record);
+    const origin = originOf(job, partition, record);
     if (onError)
         onError(error, (0, record_js_1.decodeCopy)(partition, record, raw), attempt);
     else
@@ -33,26 +33,26 @@ function countFailure(of, { partition, record, attempt, error, shed }) {
     const delayMs = delay * (0.8 + 0.4 * Math.random());
     const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
     if ((attempt > 1 || givesUp) && (0, errors_js_1.blamesProducer)(error)) {
-        of.fail(error);
+        job.fail(error);
         return { delayMs };
     }
     if (!givesUp)
         return { delayMs };
-    return { delayMs, letters: (0, dead_letters_js_1.deadLetters)(deadLetterTopic, record, origin, of.consumer, error) };
+    return { delayMs, variants: (0, dead_letters_js_1.deadLetterVariants)(deadLetterTopic, record, origin, job.consumer, error) };
 }
 /** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
-function logStoredLetter(of, { partition, record, attempt, error }) {
-    const [origin, reason] = [originOf(of, partition, record), (0, dead_letters_js_1.reasonOf)(error, 1000)];
-    console.warn(`${origin}: the record has become a dead letter in the topic ${of.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
+function logStoredDeadLetter(job, { partition, record, attempt, error }) {
+    const [origin, reason] = [originOf(job, partition, record), (0, dead_letters_js_1.reasonOf)(error, 1000)];
+    console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
 /** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
-async function storeLetter(letters, store) {
+async function storeFirstAcceptedVariant(variants, store) {
     try {
-        return await store(letters.slice(0, 1));
+        return await store(variants.slice(0, 1));
     }
     catch (error) {
-        if (!(0, errors_js_1.blamesContent)(error) || letters.length === 1)
+        if (!(0, errors_js_1.blamesContent)(error) || variants.length === 1)
             throw error;
-        return storeLetter(letters.slice(1), store);
+        return storeFirstAcceptedVariant(variants.slice(1), store);
     }
 }

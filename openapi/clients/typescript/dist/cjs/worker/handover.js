@@ -1,44 +1,46 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Turns = void 0;
+exports.Handover = void 0;
 /** For how long a partition has work before it may be given back. */
-const turnMs = 10_000;
+const timeSliceMs = 10_000;
 const shortestDrainMs = 1_000;
 /** How many calls count for their median duration. */
 const sampleSize = 32;
-const newTurn = () => ({ end: performance.now() + turnMs, askAt: 0 });
-class Turns {
-    #leases;
-    #turns = new WeakMap();
+const newTimeSlice = () => ({ end: performance.now() + timeSliceMs, askAt: 0 });
+class Handover {
+    #claims;
+    #slices = new WeakMap();
     #durations = [];
     #calls = 0;
-    constructor(leases) {
-        this.#leases = leases;
+    constructor(claims) {
+        this.#claims = claims;
     }
     noteCall(ms) {
         this.#durations[this.#calls++ % sampleSize] = ms;
     }
     /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
     review(partition, held, canSpare) {
-        const turn = this.#turns.get(partition);
+        const slice = this.#slices.get(partition);
         const now = performance.now();
         const hasOtherWork = () => held.some((other) => other !== partition && other.active);
-        const { drain } = turn ?? {};
-        if (!turn || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
-            this.#turns.set(partition, newTurn());
+        const { drain } = slice ?? {};
+        if (!slice || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
+            this.#slices.set(partition, newTimeSlice());
             partition.drain(false);
         }
-        else if ((now < turn.end && !canSpare) || !this.#mayDrain(partition))
+        else if ((now < slice.end && !canSpare) || !this.#mayDrain(partition))
             return;
         else if (hasOtherWork())
-            this.#drain(partition, turn, true);
-        else if (now >= turn.askAt) {
-            turn.askAt = now + turnMs;
-            this.#leases.isWorkLeft().then((isLeft) => isLeft && this.#turns.get(partition) === turn && this.#mayDrain(partition) && this.#drain(partition, turn, false));
+            this.#drain(partition, slice, true);
+        else if (now >= slice.askAt) {
+            slice.askAt = now + timeSliceMs;
+            this.#claims
+                .isWorkLeft()
+                .then((isLeft) => isLeft && this.#slices.get(partition) === slice && this.#mayDrain(partition) && this.#drain(partition, slice, false));
         }
     }
-    #drain(partition, turn, forHeld) {
-        turn.drain = { end: performance.now() + this.#drainMs(), forHeld };
+    #drain(partition, slice, forHeld) {
+        slice.drain = { end: performance.now() + this.#drainMs(), forHeld };
         partition.drain(true);
     }
     /** The next holder would count the attempts of a failing record from 1 again, and read a long run again. */
@@ -51,4 +53,4 @@ class Turns {
         return Math.max(shortestDrainMs, 2 * (sorted[sorted.length >> 1] ?? 0));
     }
 }
-exports.Turns = Turns;
+exports.Handover = Handover;

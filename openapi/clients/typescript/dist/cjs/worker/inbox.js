@@ -8,46 +8,46 @@ const maxClaims = 4;
 class Inbox {
     /** How many records to fetch at once. */
     limit;
-    #of;
-    #leases;
+    #job;
+    #claims;
     /** It rings when a page has come, or a claim has ended. */
-    #bell;
+    #condition;
     /** Oldest first. */
     #pages = new Map();
     /** The partitions that have caught up. Aborting ends the read that waits there. */
     #kept = new Map();
-    #claims = 0;
+    #claimsInFlight = 0;
     #lastPageAt = 0;
     /**
      * True from when a partition catches up until the worker is next busy. It starts false, so a new worker claims nothing beside
      * its first page. If that page crashed the process, each restart would otherwise claim the same other partitions behind it.
      */
     #keepsUp = false;
-    constructor(of, leases, bell) {
-        this.#of = of;
-        this.#leases = leases;
-        this.#bell = bell;
-        this.limit = of.maxRecords;
+    constructor(job, claims, condition) {
+        this.#job = job;
+        this.#claims = claims;
+        this.#condition = condition;
+        this.limit = job.maxRecords;
     }
     get hasPages() {
         return this.#pages.size > 0;
     }
     get isClaiming() {
-        return this.#claims > 0;
+        return this.#claimsInFlight > 0;
     }
     /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
     async claim(waitMs) {
-        this.#claims++;
-        const claimed = (await this.#leases.claim(this.#claimLimit(), waitMs).catch(this.#of.fail)) ?? [];
-        this.#claims--;
-        for (const { lease, claim, atEnd } of claimed)
+        this.#claimsInFlight++;
+        const grants = (await this.#claims.claim(this.#claimLimit(), waitMs).catch(this.#job.fail)) ?? [];
+        this.#claimsInFlight--;
+        for (const { lease, claim, atEnd } of grants)
             this.#add(lease, { ...(0, pages_js_1.pageOf)(lease, claim), atEnd });
-        this.#bell.ring();
-        if (!claimed[0]?.atEnd || !this.#keepsUp || this.#leases.partitionsToClaim() > 1)
+        this.#condition.notify();
+        if (!grants[0]?.atEnd || !this.#keepsUp || this.#claims.partitionsToClaim() > 1)
             return;
-        const wanted = Math.min(maxClaims, this.#leases.policy.maxKept - this.#leases.held.size);
+        const wanted = Math.min(maxClaims, this.#claims.policy.maxKept - this.#claims.held.size);
         // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
-        while (this.#claims < wanted)
+        while (this.#claimsInFlight < wanted)
             void this.claim(0);
     }
     /**
@@ -56,7 +56,7 @@ class Inbox {
      */
     async refresh() {
         const stale = [...this.#pages].filter(([, page]) => (0, pages_js_1.isStale)(page));
-        await Promise.all(stale.map(([lease, page]) => this.#readAgain(lease, page)));
+        await Promise.all(stale.map(([lease, page]) => this.#refetch(lease, page)));
     }
     /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
     take() {
@@ -64,19 +64,19 @@ class Inbox {
             if ((0, pages_js_1.isStale)(page))
                 continue;
             this.#pages.delete(lease);
-            if (!lease.lost && !this.#leases.isOverdue(lease))
-                return { lease, page: this.#of.pageLimits.shorten(lease.partition, page) };
-            this.#leases.drop(lease);
+            if (!lease.lost && !this.#claims.isOverdue(lease))
+                return { lease, page: this.#job.pageLimits.shorten(lease.partition, page) };
+            this.#claims.drop(lease);
         }
         return undefined;
     }
     /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
     async keep(lease, from) {
-        if (!lease.cursor || this.#kept.size >= this.#leases.policy.maxKept)
-            return this.#leases.drop(lease);
+        if (!lease.cursor || this.#kept.size >= this.#claims.policy.maxKept)
+            return this.#claims.drop(lease);
         this.#keepsUp = true;
         if (!this.#mayKeep(lease))
-            return this.#leases.drop(lease);
+            return this.#claims.drop(lease);
         const ended = new AbortController();
         this.#kept.set(lease, ended);
         lease.onLost = () => ended.abort();
@@ -85,16 +85,16 @@ class Inbox {
         if (page && !page.trimmed && !ended.signal.aborted)
             this.#add(lease, page);
         else
-            this.#leases.giveBack(lease);
+            this.#claims.endLease(lease);
     }
     /** Lets other workers have the partitions that this one is too busy for. */
-    giveBackAll() {
+    releaseAll() {
         this.#keepsUp = false;
         this.#dropKept(() => true);
         for (const lease of this.#pages.keys())
-            this.#leases.drop(lease);
+            this.#claims.drop(lease);
         this.#pages.clear();
-        this.#leases.releaseDropped();
+        this.#claims.releaseDropped();
     }
     /** Drops the idle partitions that the worker may no longer keep. */
     reviewKept() {
@@ -105,22 +105,22 @@ class Inbox {
             if (!shouldDrop(lease))
                 continue;
             ended.abort();
-            this.#leases.drop(lease);
+            this.#claims.drop(lease);
         }
     }
     /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
     #claimLimit() {
-        if (this.#leases.keepsIdle)
+        if (this.#claims.keepsIdle)
             return this.limit;
-        return Math.max(this.limit, Math.min(this.#leases.partitionsToClaim(), this.#of.maxRecords));
+        return Math.max(this.limit, Math.min(this.#claims.partitionsToClaim(), this.#job.maxRecords));
     }
     #mayKeep(lease) {
-        return this.#leases.keepsIdle && !this.#leases.blocksOthers(lease);
+        return this.#claims.keepsIdle && !this.#claims.blocksOthers(lease);
     }
     #add(lease, page) {
         this.#lastPageAt = page.at;
         this.#pages.set(lease, page);
-        this.#bell.ring();
+        this.#condition.notify();
     }
     /** Returns nothing if the topic is closed, or the worker has become idle. */
     async #awaitPage(lease, from, signal) {
@@ -130,19 +130,19 @@ class Inbox {
                 this.#dropKept(() => true); // all at once, so that one request releases them
                 return undefined;
             }
-            const page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
+            const page = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit: this.limit, waitMs, deadline: 0, signal });
             if (page.nextOffset > from)
                 return page;
             if (page.closed)
                 return undefined;
         }
     }
-    async #readAgain(lease, { from, nextOffset, records, atEnd }) {
+    async #refetch(lease, { from, nextOffset, records, atEnd }) {
         const limit = atEnd ? this.limit : Math.max(1, records.length);
-        const page = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit, deadline: 0, signal: this.#of.stop }).catch(() => { });
+        const page = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit, deadline: 0, signal: this.#job.stop }).catch(() => { });
         if (!page || page.trimmed) {
             this.#pages.delete(lease);
-            return this.#leases.drop(lease); // the next claim shows what is wrong
+            return this.#claims.drop(lease); // the next claim shows what is wrong
         }
         // A claim's page ends where offsets begin that are done already, and a read knows nothing of those.
         const end = Math.min(nextOffset, page.nextOffset);

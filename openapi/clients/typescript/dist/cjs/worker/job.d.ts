@@ -42,7 +42,7 @@ export interface WorkOptions {
 export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
-export interface Subscription {
+export interface Job {
     server: Server;
     writer: Writer;
     topics: Topics;

@@ -1,5 +1,5 @@
 import type { Attempt, Schemas } from "../server.js";
-import type { Subscription } from "./job.js";
+import type { Job } from "./job.js";
 /** How the server knows a lease. */
 export interface LeaseId {
     readonly member: string;
@@ -14,9 +14,9 @@ type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
 export declare const generationsOf: (leases: LeaseId[]) => number[];
 /** Tells whether a request has reached a server before oncelog 0.15, as it can after a downgrade or among mixed gateways. */
 export declare const refusesReleaseField: (error: unknown) => boolean;
-export declare class Members {
+export declare class MemberNames {
     #private;
-    constructor(of: Subscription, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease);
+    constructor(job: Job, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease);
     /** Returns the name for a claim, and the leases that it has to release. What it cannot release is released here. */
     beginClaim(): {
         member: string;

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Members = exports.refusesReleaseField = exports.generationsOf = void 0;
+exports.MemberNames = exports.refusesReleaseField = exports.generationsOf = void 0;
 // The member names under which a worker claims, and the release of the leases that it no longer wants.
 //
 // A claim ends all leases of its member, so a name is used again only when the worker has finished with all of them. Single
@@ -15,8 +15,8 @@ exports.generationsOf = generationsOf;
 const refusesReleaseField = (error) => error instanceof errors_js_1.OncelogError &&
     (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
 exports.refusesReleaseField = refusesReleaseField;
-class Members {
-    #of;
+class MemberNames {
+    #job;
     #workerName;
     #held;
     #send;
@@ -30,8 +30,8 @@ class Members {
     #hasClaimed = false;
     #isReleaseScheduled = false;
     #retryTimer;
-    constructor(of, workerName, held, send) {
-        this.#of = of;
+    constructor(job, workerName, held, send) {
+        this.#job = job;
         this.#workerName = workerName;
         this.#held = held;
         this.#send = send;
@@ -113,7 +113,7 @@ class Members {
                 return;
             requeue();
             if (fields.release && (0, exports.refusesReleaseField)(attempt.error)) {
-                this.#of.releasesByGeneration = false;
+                this.#job.releasesByGeneration = false;
                 return this.#releaseNow();
             }
             this.#retryTimer ??= setTimeout(() => {
@@ -125,7 +125,7 @@ class Members {
     }
     /** Returns the names that can be released now. For an older server, it first replaces the pending leases with their names. */
     #releasableNames() {
-        if (!this.#of.releasesByGeneration) {
+        if (!this.#job.releasesByGeneration) {
             for (const { member } of this.#leasesToRelease.splice(0))
                 this.releaseName(member);
         }
@@ -146,4 +146,4 @@ class Members {
         return new Set([...Array.from(this.#held, ({ member }) => member), ...this.#releasing.keys(), ...this.#claiming]);
     }
 }
-exports.Members = Members;
+exports.MemberNames = MemberNames;

@@ -1,11 +1,11 @@
 export declare class PageLimits {
     #private;
     /** Leaves the records beyond the partition's limit to a later claim. */
-    shorten<Page extends {
+    shorten<RecordPage extends {
         records: {
             offset: number;
         }[];
-    }>(partition: number, page: Page): Page;
+    }>(partition: number, page: RecordPage): RecordPage;
     /**
      * Adjusts a partition's limit after a commit that stored the results of `stored` out of `calls` handler calls.
      *

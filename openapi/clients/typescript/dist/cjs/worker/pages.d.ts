@@ -1,13 +1,13 @@
 import { type Schemas } from "../server.js";
-import type { Lease } from "./claim.js";
-import type { Subscription } from "./job.js";
+import type { PartitionLease } from "./claim.js";
+import type { Job } from "./job.js";
 import type { Taken } from "./window.js";
-type Stored = Schemas["StoredRecord"];
+type ServerRecord = Schemas["StoredRecord"];
 /** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
-export interface Page {
+export interface RecordPage {
     from: number;
     nextOffset: number;
-    records: Stored[];
+    records: ServerRecord[];
     /** When it arrived. */
     at: number;
     /** The partition had no more. */
@@ -18,10 +18,10 @@ export interface Page {
     trimmed?: boolean;
 }
 export declare const pageRecords = 1000;
-export declare const isStale: ({ at }: Page) => boolean;
+export declare const isStale: ({ at }: RecordPage) => boolean;
 /** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
 export declare const isTopicChange: (error: unknown) => boolean;
-export declare const pageOf: (lease: Lease, { records, nextOffset }: Schemas["ConsumerClaim"]) => Page;
+export declare const pageOf: (lease: PartitionLease, { records, nextOffset }: Schemas["ConsumerClaim"]) => RecordPage;
 interface Read {
     from: number;
     limit: number;
@@ -31,21 +31,21 @@ interface Read {
     signal: AbortSignal;
 }
 /** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
-export declare function readPage(of: Subscription, lease: Lease, read: Read): Promise<Page>;
+export declare function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage>;
 /** Returns the index of a page's first record from an offset on. */
-export declare const indexOf: ({ records }: Page, offset: number) => number;
+export declare const indexOf: ({ records }: RecordPage, offset: number) => number;
 /** The pages of a window. */
-export declare class Pages {
+export declare class PageCache {
     #private;
     /** Retention has deleted the records before this offset. */
     earliest: number;
-    constructor(of: Subscription, lease: Lease, signal: AbortSignal);
-    keep(page: Page): Page;
+    constructor(job: Job, lease: PartitionLease, signal: AbortSignal);
+    keep(page: RecordPage): RecordPage;
     dropOld(): void;
     /** Returns the newest page that covers an offset, unless it is too old. */
-    find(offset: number): Page | undefined;
+    find(offset: number): RecordPage | undefined;
     /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
-    record({ offset, failures, newest }: Taken): Promise<Stored | undefined>;
-    read(from: number, limit: number, waitMs?: number): Promise<Page>;
+    record({ offset, failures, newest }: Taken): Promise<ServerRecord | undefined>;
+    read(from: number, limit: number, waitMs?: number): Promise<RecordPage>;
 }
 export {};

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Pages = exports.indexOf = exports.pageOf = exports.isTopicChange = exports.isStale = exports.pageRecords = void 0;
+exports.PageCache = exports.indexOf = exports.pageOf = exports.isTopicChange = exports.isStale = exports.pageRecords = void 0;
 exports.readPage = readPage;
 // The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
 const errors_js_1 = require("../errors.js");
@@ -26,8 +26,8 @@ const pageOf = (lease, { records, nextOffset }) => ({
 });
 exports.pageOf = pageOf;
 /** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
-async function readPage(of, lease, read) {
-    const { server, topic, claim } = of;
+async function readPage(job, lease, read) {
+    const { server, topic, claim } = job;
     const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -45,7 +45,7 @@ async function readPage(of, lease, read) {
         if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
             // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
             if (lease.cursor !== within)
-                return readPage(of, lease, read);
+                return readPage(job, lease, read);
             lease.cursor = { text: cursor, offset: nextOffset };
         }
         if (waitMs > 0 && nextOffset <= from && !closed)
@@ -54,7 +54,7 @@ async function readPage(of, lease, read) {
     }
     catch (error) {
         if ((0, exports.isTopicChange)(error))
-            lease.lose(error);
+            lease.markLost(error);
         if (!(0, errors_js_1.hasCode)(error, "records-trimmed"))
             throw error;
         return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
@@ -64,18 +64,18 @@ async function readPage(of, lease, read) {
 const indexOf = ({ records }, offset) => (0, ranges_js_1.search)(records, (record) => record.offset >= offset);
 exports.indexOf = indexOf;
 /** The pages of a window. */
-class Pages {
+class PageCache {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
-    #of;
+    #job;
     #lease;
     #signal;
     /** Newest first. */
     #kept = [];
     /** The reads for records that are about to start, with the offsets that they may bring. */
     #loading = new Set();
-    constructor(of, lease, signal) {
-        this.#of = of;
+    constructor(job, lease, signal) {
+        this.#job = job;
         this.#lease = lease;
         this.#signal = signal;
     }
@@ -106,7 +106,7 @@ class Pages {
         return record?.offset === offset ? record : undefined;
     }
     async read(from, limit, waitMs = 0) {
-        const page = await readPage(this.#of, this.#lease, { from, limit, waitMs, signal: this.#signal });
+        const page = await readPage(this.#job, this.#lease, { from, limit, waitMs, signal: this.#signal });
         if (page.trimmed)
             this.earliest = Math.max(this.earliest, page.nextOffset);
         return page;
@@ -126,4 +126,4 @@ class Pages {
         return page;
     }
 }
-exports.Pages = Pages;
+exports.PageCache = PageCache;

@@ -1,16 +1,16 @@
-import { Leases } from "./claim.js";
-import type { Subscription } from "./job.js";
-import { Saver } from "./pool_commits.js";
-import { type Holder } from "./pool_partition.js";
-export declare class ConcurrentWorker implements Holder {
+import { Claims } from "./claim.js";
+import type { Job } from "./job.js";
+import { PoolCommitter } from "./pool_commits.js";
+import { type PoolContext } from "./pool_partition.js";
+export declare class PoolDispatcher implements PoolContext {
     #private;
-    readonly of: Subscription;
-    readonly leases: Leases;
-    readonly saver: Saver;
-    constructor(of: Subscription, name: string, concurrency: number);
+    readonly job: Job;
+    readonly claims: Claims;
+    readonly committer: PoolCommitter;
+    constructor(job: Job, name: string, concurrency: number);
     run(): Promise<void>;
     /** Fills the free places, from one partition after the other. */
-    readonly offer: () => void;
+    readonly startReadyCalls: () => void;
     /** Returns 53 bits. Two keys with one hash merely wait for each other. */
     hash(key: string): number;
 }

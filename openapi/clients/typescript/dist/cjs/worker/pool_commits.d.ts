@@ -1,30 +1,30 @@
 import type { Outgoing } from "../record.js";
-import type { Lease } from "./claim.js";
+import type { PartitionLease } from "./claim.js";
 import type { Commits } from "./commit.js";
-import type { Subscription } from "./job.js";
+import type { Job } from "./job.js";
 import type { Window } from "./window.js";
 /** A partition whose progress is committed. */
-export interface Saved {
-    readonly lease: Lease;
+export interface CommitSource {
+    readonly lease: PartitionLease;
     readonly window: Window;
     /** The number of records that are done and not committed. */
-    unsaved: number;
+    uncommitted: number;
     /** When its progress was last committed. */
-    savedAt: number;
+    committedAt: number;
 }
-export declare class Saver {
+export declare class PoolCommitter {
     #private;
-    constructor(of: Subscription, commits: Commits, onSaved: () => void);
+    constructor(job: Job, commits: Commits, onCommitted: () => void);
     /** More letters wait than a few transactions can take. They have their records' content, so they must not pile up. */
     get isBehind(): boolean;
     /** Call it when nobody waits for a commit any more. */
     close(): Promise<void>;
     /** Commits a partition's progress in a moment. */
-    soon(source: Saved): void;
+    commitSoon(source: CommitSource): void;
     /** Commits a partition's progress without a pause. */
-    hurry(source: Saved): void;
+    commitNow(source: CommitSource): void;
     /** Like `hurry`, but it waits for the commit. */
-    now(source: Saved): Promise<void>;
+    commitAndWait(source: CommitSource): Promise<void>;
     /** Stores the dead letter of a record. Returns false if the record is still open. */
-    giveUp(source: Saved, offset: number, forms: Outgoing[]): Promise<boolean>;
+    storeDeadLetter(source: CommitSource, offset: number, variants: Outgoing[]): Promise<boolean>;
 }

@@ -1,15 +1,15 @@
-import { type Claimed, type Lease, type Leases } from "./claim.js";
-import type { Subscription } from "./job.js";
-import { Pages } from "./pages.js";
-import type { Saved, Saver } from "./pool_commits.js";
+import { type Claims, type LeaseGrant, type PartitionLease } from "./claim.js";
+import type { Job } from "./job.js";
+import { PageCache } from "./pages.js";
+import type { CommitSource, PoolCommitter } from "./pool_commits.js";
 import { Window } from "./window.js";
 /** What a partition needs from the worker that holds it. */
-export interface Holder {
-    of: Subscription;
-    leases: Leases;
-    saver: Saver;
+export interface PoolContext {
+    job: Job;
+    claims: Claims;
+    committer: PoolCommitter;
     /** Says that a record may be ready to start. */
-    offer(): void;
+    startReadyCalls(): void;
     /** Returns a number that stands for a record key. */
     hash(key: string): number;
 }
@@ -21,19 +21,19 @@ export interface Call {
     began: number;
     ended: Promise<void>;
 }
-export declare class Partition implements Saved {
+export declare class PoolPartition implements CommitSource {
     #private;
-    readonly lease: Lease;
+    readonly lease: PartitionLease;
     readonly window: Window;
-    readonly pages: Pages;
+    readonly pages: PageCache;
     readonly calls: Set<Call>;
     /** When it was claimed, until its first call begins. */
     unstartedSince: number | undefined;
-    unsaved: number;
-    savedAt: number;
+    uncommitted: number;
+    committedAt: number;
     /** It starts nothing more, and is given back when its calls have ended. */
     draining: boolean;
-    constructor(holder: Holder, { lease, claim, atEnd }: Claimed, oldCalls: Call[]);
+    constructor(pool: PoolContext, { lease, claim, atEnd }: LeaseGrant, oldCalls: Call[]);
     get leaving(): boolean;
     /** It has no open record, and none to read. */
     get idle(): boolean;

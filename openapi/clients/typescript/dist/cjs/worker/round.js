@@ -10,21 +10,21 @@ const roundChars = 256 << 10;
 /** How often a round checks whether its call has turned slow. A timer for each call would slow down a fast handler. */
 const watchMs = 50;
 class Round {
-    #of;
+    #job;
     #policy;
     #inbox;
     #commitEarly;
     #end = performance.now() + exports.roundMs;
     /** The last is being handled. */
-    #turns = [];
+    #batches = [];
     #records = 0;
     #chars = 0;
     /** When the current call began, or the last one ended. */
     #callBoundary = 0;
     #hadSlowCall = false;
     #earlyCommit;
-    constructor(of, policy, inbox, commitEarly) {
-        this.#of = of;
+    constructor(job, policy, inbox, commitEarly) {
+        this.#job = job;
         this.#policy = policy;
         this.#inbox = inbox;
         this.#commitEarly = commitEarly;
@@ -32,37 +32,37 @@ class Round {
     /** Handles the pages that `next` returns. Returns the turns that have yet to be committed. */
     async run(next) {
         const watch = setInterval(() => this.#commitIfCallIsSlow(), watchMs);
-        for (let turn = next(); turn; turn = this.#isOver() || this.#hadSlowCall ? undefined : next()) {
-            this.#turns.push(turn);
-            await this.#handle(turn);
+        for (let batch = next(); batch; batch = this.#isOver() || this.#hadSlowCall ? undefined : next()) {
+            this.#batches.push(batch);
+            await this.#handle(batch);
         }
         clearInterval(watch);
-        return this.#turns;
+        return this.#batches;
     }
     #isOver() {
-        const isFull = this.#records >= this.#of.maxRecords || this.#chars > roundChars || this.#callBoundary > this.#end;
-        return this.#of.stop.aborted || (this.#records > 0 && isFull);
+        const isFull = this.#records >= this.#job.maxRecords || this.#chars > roundChars || this.#callBoundary > this.#end;
+        return this.#job.stop.aborted || (this.#records > 0 && isFull);
     }
-    async #handle(turn) {
-        const { handle, options, maxRecords } = this.#of;
-        const { lease, page } = turn;
+    async #handle(batch) {
+        const { handle, options, maxRecords } = this.#job;
+        const { lease, page } = batch;
         const recordsAfterPage = this.#records + page.records.length;
         const hasRecords = page.records.length > 0;
         const began = performance.now();
         this.#callBoundary = began;
         for (const record of page.records) {
-            if (lease.lost || turn.failure || this.#isOver())
+            if (lease.lost || batch.failure || this.#isOver())
                 break;
-            let outcome;
+            let result;
             try {
-                outcome = await handle((0, record_js_1.decodeCopy)(lease.partition, record, options.raw));
+                result = await handle((0, record_js_1.decodeCopy)(lease.partition, record, options.raw));
             }
             catch (error) {
-                outcome = { error };
+                result = { error };
             }
             if (this.#earlyCommit)
                 await this.#earlyCommit; // it changes the turn
-            this.#endCall(turn, outcome);
+            this.#endCall(batch, result);
         }
         if (hasRecords)
             this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
@@ -70,32 +70,32 @@ class Round {
         const managed = this.#records === recordsAfterPage ? this.#inbox.limit : Math.max(this.#records, 1);
         this.#inbox.limit = Math.min(maxRecords, 2 * managed);
     }
-    #endCall(turn, outcome) {
+    #endCall(batch, result) {
         const now = performance.now();
         if (now - this.#callBoundary >= claim_policy_js_1.busyMs)
             this.#hadSlowCall = true;
         this.#callBoundary = now;
-        if (turn.failure)
+        if (batch.failure)
             return; // the early commit was refused for an earlier record, so this one comes again after it
-        if (!Array.isArray(outcome)) {
-            turn.failure = outcome;
+        if (!Array.isArray(result)) {
+            batch.failure = result;
             return;
         }
-        for (const { json } of outcome)
+        for (const { json } of result)
             this.#chars += json.length;
-        turn.results.push(outcome);
+        batch.results.push(result);
         this.#records++;
     }
     /** Acts on the first slow call that it sees. If it acted on all, a handler that is always slow would commit after each call. */
     #commitIfCallIsSlow() {
-        const current = this.#turns.at(-1);
+        const current = this.#batches.at(-1);
         if (!current || performance.now() - this.#callBoundary < claim_policy_js_1.busyMs)
             return;
-        if (this.#hadSlowCall && this.#turns.length === 1)
+        if (this.#hadSlowCall && this.#batches.length === 1)
             return;
         this.#hadSlowCall = true;
-        const finished = this.#turns.splice(0, this.#turns.length - 1);
-        this.#earlyCommit = this.#commitEarly(finished, current).catch(this.#of.fail);
+        const finished = this.#batches.splice(0, this.#batches.length - 1);
+        this.#earlyCommit = this.#commitEarly(finished, current).catch(this.#job.fail);
     }
 }
 exports.Round = Round;

@@ -1,6 +1,6 @@
-import type { Subscription } from "./job.js";
-export declare class SerialWorker {
+import type { Job } from "./job.js";
+export declare class SerialDispatcher {
     #private;
-    constructor(of: Subscription, name: string);
+    constructor(job: Job, name: string);
     run(): Promise<void>;
 }

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.SerialWorker = void 0;
+exports.SerialDispatcher = void 0;
 // The loop of a worker that handles one record at a time, in the order of its partition.
 //
 // It claims, runs a round with the pages that have come, and makes the retries that are due, always in turn, so that
@@ -16,42 +16,42 @@ const inbox_js_1 = require("./inbox.js");
 const pages_js_1 = require("./pages.js");
 const results_js_1 = require("./results.js");
 const round_js_1 = require("./round.js");
-class SerialWorker {
-    #of;
-    #leases;
+class SerialDispatcher {
+    #job;
+    #claims;
     #commits;
     #inbox;
-    #bell = new condition_js_1.Bell();
+    #condition = new condition_js_1.Condition();
     /** The turns whose first record has failed, each with the time of its next attempt. */
     #failing = new Map();
-    constructor(of, name) {
-        this.#of = of;
-        this.#leases = new claim_js_1.Leases(of, name);
-        this.#commits = new commit_js_1.Commits(of, this.#leases);
-        this.#inbox = new inbox_js_1.Inbox(of, this.#leases, this.#bell);
+    constructor(job, name) {
+        this.#job = job;
+        this.#claims = new claim_js_1.Claims(job, name);
+        this.#commits = new commit_js_1.Commits(job, this.#claims);
+        this.#inbox = new inbox_js_1.Inbox(job, this.#claims, this.#condition);
     }
     async run() {
-        const unlisten = (0, abort_js_1.onAbort)(this.#of.stop, () => this.#bell.ring());
-        await this.#workOn().catch(this.#of.fail);
+        const unlisten = (0, abort_js_1.onAbort)(this.#job.stop, () => this.#condition.notify());
+        await this.#workLoop().catch(this.#job.fail);
         unlisten();
-        this.#inbox.giveBackAll();
-        await this.#bell.until(() => !this.#inbox.isClaiming);
+        this.#inbox.releaseAll();
+        await this.#condition.waitUntil(() => !this.#inbox.isClaiming);
         await this.#commits.close();
-        await this.#leases.close();
+        await this.#claims.close();
     }
-    async #workOn() {
-        while (!this.#of.stop.aborted) {
+    async #workLoop() {
+        while (!this.#job.stop.aborted) {
             this.#dropUnwanted();
             await this.#awaitWork();
             await this.#inbox.refresh();
-            await this.#round(() => {
+            await this.#runRound(() => {
                 const next = this.#inbox.take();
                 return next && { ...next, results: [], failures: 0 };
             });
             const end = performance.now() + round_js_1.roundMs;
-            for (const [turn, retryAt] of [...this.#failing]) {
-                if (turn.lease.lost || retryAt <= performance.now())
-                    await this.#retry(turn);
+            for (const [batch, retryAt] of [...this.#failing]) {
+                if (batch.lease.lost || retryAt <= performance.now())
+                    await this.#retry(batch);
                 if (performance.now() > end)
                     break;
             }
@@ -59,93 +59,93 @@ class SerialWorker {
     }
     #dropUnwanted() {
         this.#inbox.reviewKept();
-        for (const turn of this.#failing.keys()) {
-            if (!this.#leases.blocksOthers(turn.lease))
+        for (const batch of this.#failing.keys()) {
+            if (!this.#claims.blocksOthers(batch.lease))
                 continue;
-            this.#failing.delete(turn);
-            this.#leases.drop(turn.lease);
+            this.#failing.delete(batch);
+            this.#claims.drop(batch.lease);
         }
     }
     /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
     async #awaitWork() {
         const inbox = this.#inbox;
         // One claim can bring the pages for several rounds. A claim before each round would then make them pile up.
-        if (inbox.hasPages && !this.#leases.keepsIdle)
-            return this.#leases.releaseDropped();
-        const hasNews = () => this.#of.stop.aborted || inbox.hasPages || !inbox.isClaiming;
+        if (inbox.hasPages && !this.#claims.keepsIdle)
+            return this.#claims.releaseDropped();
+        const hasNews = () => this.#job.stop.aborted || inbox.hasPages || !inbox.isClaiming;
         const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
         if (inbox.isClaiming)
-            return this.#bell.until(hasNews, msToRetry);
+            return this.#condition.waitUntil(hasNews, msToRetry);
         // A retry waits for the answer to a new claim. A partition that came during a slow retry would be given back each time.
         void inbox.claim(Math.round(Math.min(claim_js_1.claimWaitMs, msToRetry)));
-        return this.#bell.until(hasNews);
+        return this.#condition.waitUntil(hasNews);
     }
     /** Tries a failed record again, unless it has been erased or trimmed: no handler or dead letter may get it then. */
-    async #retry(turn) {
-        const { lease, page } = turn;
-        this.#failing.delete(turn);
+    async #retry(batch) {
+        const { lease, page } = batch;
+        this.#failing.delete(batch);
         const from = page.nextOffset - 1;
-        const now = await (0, pages_js_1.readPage)(this.#of, lease, { from, limit: 1, deadline: 0, signal: this.#of.stop }).catch(() => { }); // then it is tried as usual
+        const now = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { }); // then it is tried as usual
         if (now?.trimmed)
-            return this.#leases.drop(lease); // the next claim reports the trimmed records, and continues after them
+            return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
         if (now && now.nextOffset > from && now.records[0]?.offset !== from)
             page.records = [];
-        const turns = [turn];
-        await this.#round(() => turns.pop());
+        const batches = [batch];
+        await this.#runRound(() => batches.pop());
     }
     /** Handles the pages that `next` returns, and commits them. */
-    async #round(next) {
+    async #runRound(next) {
         const began = performance.now();
-        const round = new round_js_1.Round(this.#of, this.#leases.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
-        const busy = setInterval(() => this.#inbox.giveBackAll(), claim_policy_js_1.busyMs);
-        const turns = await round.run(next).finally(() => clearInterval(busy));
+        const round = new round_js_1.Round(this.#job, this.#claims.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
+        const busy = setInterval(() => this.#inbox.releaseAll(), claim_policy_js_1.busyMs);
+        const batches = await round.run(next).finally(() => clearInterval(busy));
         const quick = performance.now() - began < claim_policy_js_1.busyMs;
         if (!quick)
-            this.#inbox.giveBackAll(); // a handler that never awaits has kept the timer from doing so
-        await (0, results_js_1.commitRound)(this.#of, this.#commits, turns);
-        await this.#keepOrDrop(turns, quick);
+            this.#inbox.releaseAll(); // a handler that never awaits has kept the timer from doing so
+        await (0, results_js_1.commitRound)(this.#job, this.#commits, batches);
+        await this.#keepOrDrop(batches, quick);
     }
     /** The call may never end, so the partitions that came before it in the round must not wait for it. */
     async #commitDuringSlowCall(finished, current) {
-        await (0, results_js_1.commitRound)(this.#of, this.#commits, [...finished, current]);
+        await (0, results_js_1.commitRound)(this.#job, this.#commits, [...finished, current]);
         await this.#keepOrDrop(finished, false);
-        this.#leases.releaseDropped();
+        this.#claims.releaseDropped();
     }
     /** Decides what becomes of the partitions of turns that have been committed. */
-    async #keepOrDrop(turns, quick) {
-        for (const turn of turns) {
-            const { lease, page, failure } = turn;
+    async #keepOrDrop(batches, quick) {
+        for (const batch of batches) {
+            const { lease, page, failure } = batch;
             const hasCaughtUp = page.records.length === 0 && page.atEnd && !page.closed;
             if (lease.lost)
-                this.#leases.drop(lease, page.records.length > 0);
+                this.#claims.drop(lease, page.records.length > 0);
             else if (failure)
-                await this.#retryLaterOrGiveUp(turn, failure.error);
+                await this.#retryLaterOrGiveUp(batch, failure.error);
             else if (quick && hasCaughtUp)
                 void this.#inbox.keep(lease, page.nextOffset);
             else
-                this.#leases.drop(lease);
+                this.#claims.drop(lease);
         }
     }
     /** Counts a failure of a turn's first record. */
     async #retryLaterOrGiveUp({ lease, page, failures }, error) {
         const [record] = page.records;
         if (!record)
-            return this.#leases.drop(lease);
+            return this.#claims.drop(lease);
         const alone = { ...page, records: [record], nextOffset: record.offset + 1, atEnd: false };
-        const turn = { lease, page: alone, results: [], failures: failures + 1 };
-        const failure = { partition: lease.partition, record, attempt: turn.failures, error };
-        const { delayMs, letters } = (0, failures_js_1.countFailure)(this.#of, failure);
-        if (letters) {
-            await (0, failures_js_1.storeLetter)(letters, (letter) => (0, results_js_1.commitInHalves)(this.#commits, { ...turn, results: [letter] }, 1));
+        const batch = { lease, page: alone, results: [], failures: failures + 1 };
+        const failure = { partition: lease.partition, record, attempt: batch.failures, error };
+        const { delayMs, variants } = (0, failures_js_1.countFailure)(this.#job, failure);
+        if (variants) {
+            await (0, failures_js_1.storeFirstAcceptedVariant)(variants, (variant) => (0, results_js_1.commitInHalves)(this.#commits, { ...batch, results: [variant] }, 1));
             if (isCommitted(lease, record.offset))
-                (0, failures_js_1.logStoredLetter)(this.#of, failure);
-            this.#leases.drop(lease, alone.records.length > 0);
+                (0, failures_js_1.logStoredDeadLetter)(this.#job, failure);
+            this.#claims.drop(lease, alone.records.length > 0);
         }
         else
-            this.#failing.set(turn, performance.now() + delayMs);
+            this.#failing.set(batch, performance.now() + delayMs);
     }
 }
-exports.SerialWorker = SerialWorker;
+exports.SerialDispatcher = SerialDispatcher;
 /** If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored. */
 function isCommitted({ lost, position }, offset) {
     if (lost instanceof errors_js_1.OncelogError && lost.code === "offset-behind")

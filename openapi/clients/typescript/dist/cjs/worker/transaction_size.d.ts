@@ -1,5 +1,5 @@
 import { type Outgoing } from "../record.js";
-import type { Subscription } from "./job.js";
+import type { Job } from "./job.js";
 export declare const maxCommits = 1000;
 /** The handled records of one partition, with the results of each. */
 interface Source {
@@ -16,5 +16,5 @@ export type Group<T> = {
     counts: number[];
 };
 /** No source is in two groups, so the groups can be committed in parallel. */
-export declare function splitForTransactions<T extends Source>(of: Subscription, sources: T[]): Promise<Group<T>[]>;
+export declare function splitForTransactions<T extends Source>(job: Job, sources: T[]): Promise<Group<T>[]>;
 export {};

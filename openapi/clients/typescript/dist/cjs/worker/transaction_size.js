@@ -13,13 +13,13 @@ const maxBytes = 800 << 10;
 /** For a topic whose lookup has failed. The transaction reports the error. */
 const assumedLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
 /** No source is in two groups, so the groups can be committed in parallel. */
-async function splitForTransactions(of, sources) {
+async function splitForTransactions(job, sources) {
     const records = [];
     for (const { results } of sources)
         for (const sent of results)
             for (const record of sent)
                 records.push(record);
-    const limits = await lookUpLimits(of, records);
+    const limits = await lookUpLimits(job, records);
     if (sources.length <= exports.maxCommits && fitsHoweverRouted(records, [...limits.values()]))
         return [{ together: sources }];
     const groups = [];

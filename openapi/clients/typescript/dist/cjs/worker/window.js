@@ -130,14 +130,14 @@ class Window {
         }
         if (!run)
             return undefined;
-        run.state = "under way";
+        run.state = "in flight";
         run.began = ++this.#attempts;
         return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
     }
     /** Delays a record that is under way, until `wake`. */
     fail(offset) {
         const run = this.#byFirst.get(offset);
-        if (run?.state !== "under way")
+        if (run?.state !== "in flight")
             return;
         run.state = "delayed";
         if (run.failures++ > 0)
@@ -150,7 +150,7 @@ class Window {
     /** Like `fail`, for a record whose attempt was never made. */
     postpone(offset) {
         const run = this.#byFirst.get(offset);
-        if (run?.state === "under way")
+        if (run?.state === "in flight")
             run.state = "delayed";
     }
     wake(offset) {
@@ -167,7 +167,7 @@ class Window {
             this.#noteAccepted(run);
         const wasFirstOfKey = run.state !== "queued";
         if (run.state === "ready")
-            this.#lineOf(run).splice(this.#placeInLine(run), 1);
+            this.#readyQueueFor(run).splice(this.#sortedIndex(run), 1);
         if (run.failures > 0)
             this.#failing--;
         this.#length--;
@@ -269,14 +269,14 @@ class Window {
             run.key.suspect = 0;
     }
     #makeReady(run) {
-        this.#lineOf(run).splice(this.#placeInLine(run), 0, run);
+        this.#readyQueueFor(run).splice(this.#sortedIndex(run), 0, run);
         run.state = "ready";
     }
-    #lineOf(run) {
+    #readyQueueFor(run) {
         return run.failures === 0 ? this.#untried : this.#retries;
     }
-    #placeInLine(run) {
-        return (0, ranges_js_1.search)(this.#lineOf(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
+    #sortedIndex(run) {
+        return (0, ranges_js_1.search)(this.#readyQueueFor(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
     }
     /** A run always fits after one of the claim's ranges, or a restart could leave no room to read past failing records. */
     get #free() {

@@ -37,7 +37,7 @@ async function runWorkers(target, handle, options) {
         throw (0, errors_js_1.invalid)("the dead-letter topic must differ from the topic that the worker reads");
     const halt = new AbortController();
     const errors = [];
-    const subscription = {
+    const job = {
         ...target,
         topic,
         consumer,
@@ -61,18 +61,18 @@ async function runWorkers(target, handle, options) {
             ((partition, { message }) => console.warn(`${topic}, partition ${partition}: a commit was not confirmed, so records may come again: ${message}`)),
     };
     const work = async () => {
-        await prepare(subscription, target.transforms);
+        await prepare(job, target.transforms);
         const running = Array.from({ length: workers }, (_, n) => {
             const name = `${member}-${n}`;
-            return (concurrency > 1 ? new pool_js_1.ConcurrentWorker(subscription, name, concurrency) : new serial_js_1.SerialWorker(subscription, name)).run();
+            return (concurrency > 1 ? new pool_js_1.PoolDispatcher(job, name, concurrency) : new serial_js_1.SerialDispatcher(job, name)).run();
         });
         await Promise.all(running);
         if (errors.length > 0)
             throw errors[0];
     };
     if (!signal)
-        return (0, process_js_1.untilInterrupt)(work, subscription.halt);
-    const unlisten = (0, abort_js_1.onAbort)(signal, subscription.halt);
+        return (0, process_js_1.untilInterrupt)(work, job.halt);
+    const unlisten = (0, abort_js_1.onAbort)(signal, job.halt);
     return work().finally(unlisten);
 }
 function checkConcurrency(concurrency, workers, transforms) {
@@ -87,25 +87,25 @@ function checkConcurrency(concurrency, workers, transforms) {
         throw (0, errors_js_1.invalid)("concurrency cannot be combined with several workers; it already covers all partitions");
 }
 /** Asks the server what the workers have to know before their first claim. */
-async function prepare(of, transforms) {
-    const { server, claim, stop } = of;
-    const { concurrency = 1, deadLetterTopic } = of.options;
+async function prepare(job, transforms) {
+    const { server, claim, stop } = job;
+    const { concurrency = 1, deadLetterTopic } = job.options;
     try {
         if (deadLetterTopic !== undefined)
             await (0, dead_letters_js_1.checkDeadLetterTopic)(server, deadLetterTopic, stop);
-        const limits = await (0, limits_js_1.askLimits)(server, Infinity, stop);
+        const limits = await (0, limits_js_1.fetchLimits)(server, Infinity, stop);
         if (concurrency > 1)
             limits.require("done", "concurrency", "0.7");
         // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
         // Every server that releases by generation accepts it.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
-        of.onGateway = limits.isGateway;
-        of.takesPositions = limits.takesPositions;
-        of.releasesByGeneration = limits.releasesByGeneration;
-        of.commitsWithin = limits.commitsWithin;
-        of.maxDoneRanges = limits.maxDoneRanges;
-        await warnOfIdleWorkers(of, transforms);
+        job.onGateway = limits.isGateway;
+        job.takesPositions = limits.takesPositions;
+        job.releasesByGeneration = limits.releasesByGeneration;
+        job.commitsWithin = limits.commitsWithin;
+        job.maxDoneRanges = limits.maxDoneRanges;
+        await warnOfIdleWorkers(job, transforms);
     }
     catch (error) {
         if (!stop.aborted)
@@ -116,10 +116,10 @@ async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 }
     if (workers <= 1)
         return;
     const request = { member: "partitions", deadline: Infinity, signal: stop };
-    const about = await server.call("GET", (0, server_js_1.path)("topics", topic), request).catch(() => { }); // the claim says what is wrong
-    if (!about || workers <= about.partitions)
+    const described = await server.call("GET", (0, server_js_1.path)("topics", topic), request).catch(() => { }); // the claim says what is wrong
+    if (!described || workers <= described.partitions)
         return;
-    const { partitions } = about;
+    const { partitions } = described;
     const advice = transforms
         ? "transform handles one record of a partition at a time, and concurrency is only for work"
         : "to handle several records of a partition at once, use concurrency instead of workers";
