@@ -1,6 +1,6 @@
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
-/** A request was refused, or not answered in time. */
+/** The server has refused a request, or has not responded in time. */
 export class OncelogError extends Error {
     status;
     problem;
@@ -10,9 +10,9 @@ export class OncelogError extends Error {
     outcome;
     retryable;
     constructor(failure, 
-    /** The HTTP status; 0 if there was no answer. */
+    /** The HTTP status, or 0 if there was no response. */
     status = 0, 
-    /** All members of the server's answer, such as `earliestOffset`. */
+    /** All fields of the server's response, such as `earliestOffset`. */
     problem) {
         super(`${failure.detail} (${failure.code})`);
         this.status = status;
@@ -33,11 +33,11 @@ export const hasCode = (error, code) => error instanceof OncelogError && error.c
 export const hasAnyCode = (error, codes) => codes.some((code) => hasCode(error, code));
 /** Tells whether a request has certainly changed nothing. */
 export const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
-/** Tells whether records were refused as malformed or too large, so that others may be taken. */
+/** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 /**
- * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
- * be stored only if a limit has been lowered since. A look at the server settles it.
+ * Tells whether a request was refused as too large after an attempt that got no response. That attempt was just as large, so it
+ * can be stored only if a limit has been lowered since. The caller has to ask the server to find out.
  */
 export const isTooLargeAfterLoss = (error) => error instanceof OncelogError && error.status === 413 && error.outcome === "unknown";
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
@@ -49,7 +49,7 @@ export function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;
     return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
-/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+/** The "unknown-topic" errors whose topic was deleted recently. For a while, an append does not create such a topic again. */
 export const autoCreatePauses = new WeakSet();
 const stoppedMark = Symbol.for("oncelog.stopped");
 /** Marks an error that a producer gives for every further record, although its code is not "stopped". */

@@ -3,13 +3,13 @@
 // The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
 import { OncelogError } from "./errors.js";
 import { path } from "./server.js";
-/** After this time, the client tries again if its claim was refused, or if a browser did not let it send the header. */
+/** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
 const headerIsLost = "the server is older than 0.17, or a proxy drops or does not allow the header Producer-Fence";
 /** Only pages and their workers have an origin. */
 const isInBrowser = () => "origin" in globalThis;
 const isResponse = (error) => error instanceof OncelogError && error.status !== 0;
-/** Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
+/** Distinguishes a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
 const isClaimRefused = (error) => isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
 export class NameFence {
     #server;
@@ -35,7 +35,7 @@ export class NameFence {
             return undefined;
         return { value: `${id.pid}/${id.epoch}`, onIgnored: () => this.#warnOnce(headerIsLost) };
     }
-    /** A program may be allowed to commit transactions, but not to claim its name. It then goes on without a fence. */
+    /** Claims the name. A program may be allowed to commit transactions, but not to claim its name. It then continues without a fence. */
     async #claimName() {
         try {
             await this.#ids.current();
@@ -47,7 +47,10 @@ export class NameFence {
             this.#warnOnce(`its claim was refused: ${error.message}`);
         }
     }
-    /** A browser sends nothing at all if the CORS preflight of an old server, or of a proxy, does not allow the header. */
+    /**
+     * Tells whether requests may carry the header. A browser sends nothing at all if the CORS preflight of an old server, or of a
+     * proxy, does not allow it.
+     */
     async #canSendHeader(topic) {
         if (!isInBrowser())
             return true;
@@ -92,7 +95,7 @@ export class NameFence {
         console.warn(`append and transaction may not be fenced if another client claims this name; ${reason}`);
     }
 }
-/** Fails a write whose records have not been sent, with a copy of an error that other calls may have got too. */
+/** Fails a write whose records have not been sent. It throws a copy of the error, because other calls may have got the same one. */
 function throwAsNotApplied(error) {
     if (!(error instanceof OncelogError))
         throw error;

@@ -1,5 +1,5 @@
 // Recognises a generator in place of a plain function. Calling it runs none of its body, so the call would look like a success.
-/** The mistake would affect every record, so it stops a worker instead of counting as a failed attempt. */
+/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
 export class GeneratorError extends TypeError {
     constructor(cause) {
         super(`${cause}; the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)`);
@@ -14,8 +14,8 @@ export function refuseGeneratorFunction(callback, subject) {
         throw new GeneratorError(`${subject} is a generator function`);
 }
 /**
- * Throws if a function has returned a generator, as a wrapper of a generator function does. It goes by the methods, because
- * compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
+ * Throws if a function has returned a generator, as a wrapper of a generator function does. It looks for a generator's methods,
+ * because compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
  */
 export function refuseReturnedGenerator(returned, subject) {
     if (typeof returned !== "object" || returned === null)

@@ -1,4 +1,4 @@
-// Reading a partition or a whole topic, page by page.
+// Reads a partition or a whole topic, page by page.
 import { formatCursor, parseCursor } from "./cursor.js";
 import { hasAnyCode, hasCode } from "./errors.js";
 import { ReaderLifetime } from "./lifetime.js";
@@ -9,11 +9,11 @@ import { throwIfAborted } from "./runtime/abort.js";
 import { copyWhere, searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
 import { warnOfNonText } from "./slips.js";
-/** It is below the idle limits that proxies commonly have. */
+/** How long a long poll waits. This is below the idle timeouts that proxies commonly have. */
 export const longPollMs = 20_000;
 export const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
 export const recordsPath = (topic, partition) => path("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
-/** Returns one answer after the other, until the reader is cancelled. */
+/** Yields one page after the other, until the end, or until the reader is cancelled. */
 function pages(server, source, options, lifetime) {
     return lifetime.run(fetchPages(server, source, options, lifetime.signal), options.signal);
 }
@@ -42,14 +42,14 @@ async function* fetchPages(server, source, options, signal) {
     async function begin(startParameter) {
         if (source.expectsOnePartition)
             await checkPartitions(server, source.topic, signal);
-        return read(startParameter, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
+        return read(startParameter, 0); // no long poll, or after a lost response "latest" would mean a later position
     }
     let page = await begin(source.first).catch(async (error) => {
         const mayBeCreated = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
         if (!hasCode(error, "unknown-topic") || !mayBeCreated)
             throw error;
         await awaitTopic(server, source.topic, signal);
-        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
+        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all records of the new topic are newer than this reader
     });
     for (let waited = false;; waited = follow) {
         // The check follows the read of the page, so it also notices a rollback while that read was being retried.
@@ -60,11 +60,11 @@ async function* fetchPages(server, source, options, signal) {
         if (follow ? page.closed : atEnd)
             return;
         if (atEnd && waited && page.records.length === 0)
-            await pause(100); // a server that is shutting down answers at once
+            await pause(100); // a server that is shutting down responds at once
         page = await read("nextOffset" in page && !page.cursor ? `offset=${page.nextOffset}` : `cursor=${page.cursor}`, follow ? longPollMs : 0);
     }
 }
-/** Waits for the first append to create a stream, but not for ever: it may have expired instead. */
+/** Waits for the first append to create a stream. It gives up at the deadline, because the stream may have expired instead. */
 async function awaitTopic(server, topic, signal) {
     const deadline = server.deadline();
     while (performance.now() < deadline) {
@@ -78,7 +78,7 @@ async function awaitTopic(server, topic, signal) {
             if (!hasCode(error, "unknown-topic"))
                 throw error;
         }
-        await pause(100); // a server that is shutting down answers at once
+        await pause(100); // a server that is shutting down responds at once
     }
 }
 async function checkPartitions(server, topic, signal) {
@@ -88,7 +88,10 @@ async function checkPartitions(server, topic, signal) {
         throw new RangeError(`${topic} has ${partitions} partitions; say which one to read, 0 to ${partitions - 1}, or use readTopic`);
     }
 }
-/** A generator begins to run only at its first `next`. By then, the caller may have changed the options for another reader. */
+/**
+ * Copies the options at once. A generator begins to run only at its first `next`, and by then the caller may have changed them
+ * for another reader.
+ */
 function copyCommonOptions(given) {
     return { ...copyOptions(given, ["follow", "raw", "signal", "contains"]), where: copyWhere(given.where) };
 }
@@ -115,7 +118,10 @@ export function readTopic(server, topic, given) {
     const { bookmarks } = position;
     const lifetime = new ReaderLifetime("call readTopic again, with the cursor of this reader");
     let isFirstPage = true;
-    /** After a rollback, a bookmark would skip new records. So it is checked at the start, and whenever it is applied to a page. */
+    /**
+     * Returns the cursors that must still be valid for a page. After a rollback, a bookmark would skip new records, so it is
+     * checked at the start, and whenever it is applied to a page.
+     */
     function cursorsToCheck({ records }) {
         const applied = [...bookmarks].filter(([partition]) => isFirstPage || records.some((record) => record.partition === partition));
         return new Set(applied.map(([, { pageEnd }]) => pageEnd).filter(Boolean));

@@ -1,4 +1,4 @@
-// The settings of topics, sources and pushes as JSON. The server refuses a wrong setting, but never sees one that
+// Encodes the settings of topics, sources and pushes as JSON. The server refuses a wrong setting, but never sees one that
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 import { invalid } from "./errors.js";
 import { kindOf, warnOnce } from "./slips.js";
@@ -12,7 +12,7 @@ export function stringifySettings(settings) {
         return value;
     });
 }
-/** Tells whether an object keeps its content elsewhere than in its fields. */
+/** Tells whether JSON.stringify would lose an object's content, because that is not in its fields, as with a Map. */
 function losesContent(value) {
     if (typeof value !== "object" || value === null || ["Array", "String", "Number", "Boolean"].includes(kindOf(value)))
         return false;

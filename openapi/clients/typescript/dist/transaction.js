@@ -1,4 +1,4 @@
-// Writes that take one request, and are safe to retry: single records, lists and transactions.
+// Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
 import { invalid } from "./errors.js";
 import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
@@ -8,7 +8,7 @@ import { encode, partitionOf, route } from "./record.js";
 import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
 import { warnOfNonText } from "./slips.js";
-/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
 export async function collect(fill, subject) {
     const records = [];
     let open = true;
@@ -28,13 +28,13 @@ export async function collect(fill, subject) {
         open = false;
     }
 }
-/** Sends one request for each write, until it is answered. */
+/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
 export class Writer {
     #server;
     #topics;
     #idPool;
     #fence;
-    /** The server has said that it knows the parameter keyFrom. */
+    /** True once the server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
@@ -50,7 +50,7 @@ export class Writer {
         const url = path("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
         try {
-            // A single server needs only a few bytes for a random key.
+            // Only a gateway needs the id pool. A single server needs just a few bytes to remember a random key.
             let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
             response ??= await this.#server.call("POST", url, {
                 member: "baseOffset",
@@ -92,8 +92,11 @@ export class Writer {
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
     }
     /**
-     * Stores records, together with a consumer's commits. Records without a record key follow their `home`, which keeps
-     * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
+     * Stores records, together with a consumer's commits.
+     *
+     * A record without a record key goes to the partition that its `home` selects, which keeps the results of one input partition
+     * in order. Without a `home`, the idempotency key selects the partition, so that a repeat by another process is the same
+     * request.
      */
     async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
         const [first] = records;
@@ -145,7 +148,7 @@ export async function sendableKey(key = randomName()) {
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
     return new TextEncoder().encode(`sha256:${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}`);
 }
-/** Unlike TextEncoder, it keeps different halves of emojis apart. */
+/** Encodes one character as UTF-8. TextEncoder would replace all lone surrogates with one character, and so merge different keys. */
 function utf8(char) {
     const code = char.charCodeAt(0);
     if (code < 0x80)

@@ -10,7 +10,7 @@ type Failure = Pick<Problem, "detail" | "outcome" | "retryable"> & {
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
 
-/** A request was refused, or not answered in time. */
+/** The server has refused a request, or has not responded in time. */
 export class OncelogError extends Error {
   /** The server's pages under /problems explain each code. */
   readonly code: Failure["code"];
@@ -20,9 +20,9 @@ export class OncelogError extends Error {
 
   constructor(
     failure: Failure,
-    /** The HTTP status; 0 if there was no answer. */
+    /** The HTTP status, or 0 if there was no response. */
     readonly status = 0,
-    /** All members of the server's answer, such as `earliestOffset`. */
+    /** All fields of the server's response, such as `earliestOffset`. */
     readonly problem?: Problem,
   ) {
     super(`${failure.detail} (${failure.code})`);
@@ -46,12 +46,12 @@ export const hasAnyCode = (error: unknown, codes: string[]): boolean => codes.so
 /** Tells whether a request has certainly changed nothing. */
 export const isRefusal = (error: unknown): error is OncelogError => error instanceof OncelogError && error.outcome === "not-applied";
 
-/** Tells whether records were refused as malformed or too large, so that others may be taken. */
+/** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 
 /**
- * Tells whether a request was refused as too large after an attempt without an answer. That attempt was as large, so it can
- * be stored only if a limit has been lowered since. A look at the server settles it.
+ * Tells whether a request was refused as too large after an attempt that got no response. That attempt was just as large, so it
+ * can be stored only if a limit has been lowered since. The caller has to ask the server to find out.
  */
 export const isTooLargeAfterLoss = (error: unknown): boolean => error instanceof OncelogError && error.status === 413 && error.outcome === "unknown";
 
@@ -66,7 +66,7 @@ export function stopped(failure: unknown): OncelogError {
   return new OncelogError({ code: "stopped", detail, outcome: "not-applied", retryable: false });
 }
 
-/** The refusals of missing topics that were deleted recently, so that an append would not create them. */
+/** The "unknown-topic" errors whose topic was deleted recently. For a while, an append does not create such a topic again. */
 export const autoCreatePauses = new WeakSet<OncelogError>();
 
 const stoppedMark = Symbol.for("oncelog.stopped");

@@ -5,7 +5,7 @@ import { OncelogError } from "./errors.js";
 import type { ProducerIds } from "./producer/producer_id.js";
 import { type FenceHeader, path, type Server } from "./server.js";
 
-/** After this time, the client tries again if its claim was refused, or if a browser did not let it send the header. */
+/** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
 
 const headerIsLost = "the server is older than 0.17, or a proxy drops or does not allow the header Producer-Fence";
@@ -15,7 +15,7 @@ const isInBrowser = (): boolean => "origin" in globalThis;
 
 const isResponse = (error: unknown): error is OncelogError => error instanceof OncelogError && error.status !== 0;
 
-/** Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
+/** Distinguishes a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
 const isClaimRefused = (error: unknown): error is OncelogError =>
   isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
 
@@ -45,7 +45,7 @@ export class NameFence {
     return { value: `${id.pid}/${id.epoch}`, onIgnored: () => this.#warnOnce(headerIsLost) };
   }
 
-  /** A program may be allowed to commit transactions, but not to claim its name. It then goes on without a fence. */
+  /** Claims the name. A program may be allowed to commit transactions, but not to claim its name. It then continues without a fence. */
   async #claimName(): Promise<void> {
     try {
       await this.#ids.current();
@@ -57,7 +57,10 @@ export class NameFence {
     }
   }
 
-  /** A browser sends nothing at all if the CORS preflight of an old server, or of a proxy, does not allow the header. */
+  /**
+   * Tells whether requests may carry the header. A browser sends nothing at all if the CORS preflight of an old server, or of a
+   * proxy, does not allow it.
+   */
   async #canSendHeader(topic: string): Promise<boolean> {
     if (!isInBrowser()) return true;
 
@@ -104,7 +107,7 @@ export class NameFence {
   }
 }
 
-/** Fails a write whose records have not been sent, with a copy of an error that other calls may have got too. */
+/** Fails a write whose records have not been sent. It throws a copy of the error, because other calls may have got the same one. */
 function throwAsNotApplied(error: unknown): never {
   if (!(error instanceof OncelogError)) throw error;
 

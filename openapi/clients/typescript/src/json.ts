@@ -1,7 +1,10 @@
 // JSON that neither rounds integers nor drops content, as JSON.parse and JSON.stringify do.
 import { invalid } from "./errors.js";
 
-/** Copies of one snapshot of a program may draw the same random numbers, so the name ends in the time. */
+/**
+ * Returns a unique name. It ends in the time, because programs that are restored from one snapshot may draw the same random
+ * numbers.
+ */
 export function randomName(): string {
   const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(16)) ?? Uint8Array.from({ length: 16 }, () => Math.random() * 256);
   const time = Date.now() * 1000 + (Math.floor(performance.now() * 1000) % 1000);
@@ -50,7 +53,7 @@ export function copyParsed(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
   if (Array.isArray(value)) return value.map(copyParsed);
 
-  const copy: Record<string, unknown> = { ...value }; // unlike an assignment, this keeps a member named __proto__
+  const copy: Record<string, unknown> = { ...value }; // unlike an assignment, this keeps a field named __proto__
   for (const name in copy) {
     const field = copy[name];
     if (typeof field === "object" && Object.hasOwn(copy, name)) copy[name] = copyParsed(field);
@@ -60,7 +63,7 @@ export function copyParsed(value: unknown): unknown {
 
 /** Like JSON.stringify, but it writes every digit of an integer, and throws where content would be lost. */
 export function stringify(value: unknown): string {
-  if (isPlain(value, 0)) return JSON.stringify(value); // which is several times as fast without a replacer
+  if (isPlain(value, 0)) return JSON.stringify(value); // JSON.stringify is several times as fast without a replacer
   let prefix = "";
   function check(this: Record<string, unknown>, name: string, part: unknown): unknown {
     if (typeof part === "bigint" || (typeof part === "number" && isLargeInteger(part))) {
@@ -81,7 +84,7 @@ export function stringify(value: unknown): string {
   return prefix ? text.replace(new RegExp(`"${prefix}(-?\\d+)"`, "g"), "$1") : text;
 }
 
-/** A value that is nested more deeply may be a cycle. */
+/** `isPlain` gives up at this depth, because the value may contain a cycle. */
 const plainDepth = 32;
 
 /** Tells whether a value has only parts that JSON.stringify surely writes as they are. */
@@ -98,10 +101,16 @@ function isPlain(value: unknown, depth: number): boolean {
   return true;
 }
 
-/** JSON.stringify would round it to 17 digits and fill it up with zeros. From 1e21 on, it writes an exponent. */
+/**
+ * Recognises an integer that JSON.stringify would round to 17 digits and pad with zeros. From 1e21 on, it writes an exponent
+ * instead.
+ */
 const isLargeInteger = (n: number) => Math.abs(n) > Number.MAX_SAFE_INTEGER && Math.abs(n) < 1e21;
 
-/** Names a part of a value that JSON.stringify would turn into null, {} or an object of indexes. */
+/**
+ * Describes a part of a value that JSON.stringify would turn into null, {} or an object of indexes. Returns undefined for any
+ * other.
+ */
 function lostAs(part: unknown, parent: Record<string, unknown>, name: string): string | undefined {
   if (typeof part === "number") return Number.isFinite(part) ? undefined : String(part);
   if (typeof part === "function" || typeof part === "symbol") return Array.isArray(parent) ? `a ${typeof part}` : undefined;

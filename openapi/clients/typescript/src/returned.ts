@@ -1,4 +1,5 @@
-// What handlers and the functions of transactions return. The client ignores it, so some values show that work is being lost.
+// Checks what handlers and the functions of transactions return. The client ignores those values, so some of them show that work
+// is being lost.
 import { refuseReturnedGenerator } from "./generators.js";
 import { kindOf, warnOnce } from "./slips.js";
 

@@ -1,4 +1,4 @@
-// The conditions that select the records of a read.
+// Turns the options `where` and `contains`, which select the records of a read, into query parameters.
 import { invalid } from "./errors.js";
 import { warnOfNonText } from "./slips.js";
 

@@ -1,11 +1,11 @@
-// Guards against a programmer's slips, which no compiler catches in JavaScript. What can never have worked is refused.
-// Anything else gets one warning, because a running program may depend on it.
+// Guards against programming mistakes that no compiler catches in JavaScript. The client refuses a call that can never have
+// worked. Any other mistake gets one warning, because a running program may depend on the behaviour.
 
 const warnings = new Set<string>();
 
 /**
- * Warns once in a program, even if it creates a client for each request. The warning is noted first, so a console.warn that
- * sends records with the same slip cannot loop.
+ * Prints a warning only once in a program, even if that creates a client for each request. The message is remembered before it is
+ * printed, so a console.warn that sends records with the same mistake cannot loop.
  */
 export function warnOnce(message: string): void {
   if (warnings.has(message)) return;
@@ -15,8 +15,8 @@ export function warnOnce(message: string): void {
 }
 
 /**
- * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17
- * and for "17" separately, and the server would take one for a retry of the other.
+ * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17 and
+ * for "17" separately, and the server would mistake one for a retry of the other.
  */
 export function nameOf(kind: string, name: unknown): string {
   if (typeof name === "string") return name;

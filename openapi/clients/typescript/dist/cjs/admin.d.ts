@@ -8,7 +8,7 @@ export type PushSettings = Partial<Omit<Schemas["PushRequest"], "from">> & {
     url: string;
     from?: Start;
 };
-/** Settings to change: one that is undefined is kept, and null clears it. `headers` and `filter` change member by member. */
+/** Settings to change: one that is undefined is kept, and null clears it. `headers` and `filter` change field by field. */
 type Changes<Settings> = {
     [Name in keyof Settings]?: Settings[Name] | FieldChanges<Settings[Name]> | null | undefined;
 };
@@ -29,7 +29,7 @@ export type StoryQuery = {
     idempotencyKey: string;
     owner?: string;
 } | RecordPosition;
-/** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
+/** The administrative methods of `Client`. Their settings and responses are those of the HTTP API. */
 export declare class Admin {
     #private;
     constructor(server: Server, topics: Topics, producer: Producer);
@@ -42,10 +42,10 @@ export declare class Admin {
         search?: string;
     }): Promise<Schemas["Topic"][]>;
     /**
-     * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
-     * the end. If one of those records has failed, it throws that error and leaves the topic open, or readers would take
-     * it for complete. Calling it again closes the topic all the same. It waits only for the records of `send`, so await
-     * appends and transactions first.
+     * Waits for the records that were sent to a topic, and then closes it permanently. Its followers and workers return at the end.
+     *
+     * If one of those records has failed, it throws that error and leaves the topic open, or readers would consider it complete. A
+     * second call closes the topic anyway. It waits only for the records of `send`, so await appends and transactions first.
      */
     closeTopic(topic: string): Promise<Schemas["Topic"]>;
     /** Deletes a topic with its records and consumers. */
@@ -63,8 +63,8 @@ export declare class Admin {
         ttlMs?: number;
     }): Promise<Schemas["Ticket"]>;
     /**
-     * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
-     * of a read of the partition, it fails if the topic was replaced or restored since.
+     * Erases up to 10,000 records permanently. `erased` counts those that were readable until now. If `cursor` is the `Next-Cursor`
+     * of a read of the partition, the call fails if the topic was replaced or restored since that read.
      */
     erase(topic: string, partition: number, offsets: Iterable<number>, options?: {
         cursor?: string;
@@ -87,9 +87,9 @@ export declare class Admin {
     updatePush(topic: string, consumer: string, changes: PushChanges): Promise<Schemas["Push"]>;
     /** Returns the settings of a push, its progress and its last attempts. */
     describePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
-    /** Makes a push start no more requests. */
+    /** Pauses a push, so that it starts no more requests. */
     pausePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
-    /** Makes a push go on at once, whether it is paused or waits for a retry. */
+    /** Makes a push continue at once, whether it is paused or waits for a retry. */
     resumePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
     /** Ends a push. The consumer keeps its positions. */
     deletePush(topic: string, consumer: string): Promise<void>;
@@ -102,11 +102,11 @@ export declare class Admin {
     listDeadLetters(topic: string, consumer: string, options?: {
         key?: string;
     }): Promise<Schemas["DeadLetterList"]>;
-    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
+    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its dead letter is closed. */
     resend(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["ResendResponse"]>;
-    /** Closes the letter of a record. */
+    /** Closes the dead letter of a record. */
     dismissDeadLetter(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["DismissResponse"]>;
-    /** Closes all open letters of a consumer, or all with a record key. They stay in the dead-letter topic. */
+    /** Closes all open dead letters of a consumer, or all with a record key. They stay in the dead-letter topic. */
     dismissAllDeadLetters(topic: string, consumer: string, only?: {
         key: string;
     }): Promise<Schemas["DismissResponse"]>;

@@ -1,7 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Admin = void 0;
-// Topics, sources, pushes and dead letters.
+// The client's methods that manage topics, sources, pushes and dead letters.
 const errors_js_1 = require("./errors.js");
 const options_js_1 = require("./options.js");
 const reader_js_1 = require("./reader.js");
@@ -10,7 +10,7 @@ const settings_js_1 = require("./settings.js");
 const slips_js_1 = require("./slips.js");
 const transaction_js_1 = require("./transaction.js");
 const maxPushTimeoutMs = 300_000;
-/** The calls of `Client` that manage things. Settings and answers are those of the HTTP API. */
+/** The administrative methods of `Client`. Their settings and responses are those of the HTTP API. */
 class Admin {
     #server;
     #topics;
@@ -37,10 +37,10 @@ class Admin {
         return (await this.#allPages("/topics", search ? { search } : {})).items;
     }
     /**
-     * Waits for the records that were sent to a topic, and then closes it for good. Its followers and workers return at
-     * the end. If one of those records has failed, it throws that error and leaves the topic open, or readers would take
-     * it for complete. Calling it again closes the topic all the same. It waits only for the records of `send`, so await
-     * appends and transactions first.
+     * Waits for the records that were sent to a topic, and then closes it permanently. Its followers and workers return at the end.
+     *
+     * If one of those records has failed, it throws that error and leaves the topic open, or readers would consider it complete. A
+     * second call closes the topic anyway. It waits only for the records of `send`, so await appends and transactions first.
      */
     async closeTopic(topic) {
         const name = (0, slips_js_1.nameOf)("topic", topic);
@@ -68,13 +68,13 @@ class Admin {
     /** Like `createTicket`, but for a Durable Stream. `stream` is what follows /v1/stream/ in the stream's URL. */
     async createDurableTicket(stream, options = {}) {
         (0, options_js_1.checkOptions)("createDurableTicket", options);
-        // A ticket opens one spelling of a path, so this escapes only the characters that a browser would escape.
+        // A ticket is valid for only one spelling of a path, so this escapes only the characters that a browser would escape.
         const escaped = stream.replace(/^\/v1\/stream\//, "").replace(/[^\w.~/%!$&'()*+,;=:@[\]-]+/g, encodeURIComponent);
         return this.#call("POST", "/tickets", "ticket", { path: `/v1/stream/${escaped}`, ttlMs: options.ttlMs });
     }
     /**
-     * Erases up to 10,000 records for good. `erased` counts those that were readable until now. With the `Next-Cursor`
-     * of a read of the partition, it fails if the topic was replaced or restored since.
+     * Erases up to 10,000 records permanently. `erased` counts those that were readable until now. If `cursor` is the `Next-Cursor`
+     * of a read of the partition, the call fails if the topic was replaced or restored since that read.
      */
     async erase(topic, partition, offsets, options = {}) {
         (0, options_js_1.checkOptions)("erase", options);
@@ -115,11 +115,11 @@ class Admin {
     async describePush(topic, consumer) {
         return this.#call("GET", pushPath(topic, consumer), "target");
     }
-    /** Makes a push start no more requests. */
+    /** Pauses a push, so that it starts no more requests. */
     async pausePush(topic, consumer) {
         return this.#call("PATCH", pushPath(topic, consumer), "target", { paused: true });
     }
-    /** Makes a push go on at once, whether it is paused or waits for a retry. */
+    /** Makes a push continue at once, whether it is paused or waits for a retry. */
     async resumePush(topic, consumer) {
         return this.#call("PATCH", pushPath(topic, consumer), "target", { paused: false });
     }
@@ -141,17 +141,17 @@ class Admin {
         (0, slips_js_1.warnOfNonText)("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
-    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its letter is closed. */
+    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its dead letter is closed. */
     async resend(topic, consumer, { partition, offset }) {
         return this.#call("POST", `${pushPath(topic, consumer)}/resend`, "result", { partition, offset }, maxPushTimeoutMs);
     }
-    /** Closes the letter of a record. */
+    /** Closes the dead letter of a record. */
     async dismissDeadLetter(topic, consumer, { partition, offset }) {
         return this.#call("POST", `${deadLettersPath(topic, consumer)}/dismiss`, "dismissed", { partition, offset });
     }
-    /** Closes all open letters of a consumer, or all with a record key. They stay in the dead-letter topic. */
+    /** Closes all open dead letters of a consumer, or all with a record key. They stay in the dead-letter topic. */
     async dismissAllDeadLetters(topic, consumer, only) {
-        // A key that is missing by mistake must not stand for all letters.
+        // A key that is missing by mistake must not dismiss all dead letters.
         if (only !== undefined && !only?.key)
             throw (0, errors_js_1.invalid)("the record key of the letters to dismiss must not be empty");
         (0, options_js_1.checkOptions)("dismissAllDeadLetters", only);

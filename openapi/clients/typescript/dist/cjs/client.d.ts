@@ -7,7 +7,10 @@ import { type ServerOptions } from "./server.js";
 import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
 import type { WorkOptions } from "./worker/job.js";
 export interface ClientOptions extends ServerOptions, ProducerOptions {
-    /** While the server is not taking records, `send` rejects those that would make more than this wait. Default: 32 MiB. */
+    /**
+     * The size of the send buffer. While it is full and the server is not accepting records, `send` rejects further ones. Default:
+     * 32 MiB.
+     */
     bufferBytes?: number;
 }
 /** Sends and reads records. Use one client for the whole program. `T` is the type of values; it is not checked. */
@@ -16,8 +19,9 @@ export declare class Client extends Admin {
     constructor(url: string, options?: ClientOptions);
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
-     * Records with the same record key go to the same partition. Those without one go to each partition in turn. If the
-     * producer has a name, they go to partition 0, and without `resume` so do those with a key. The records of each
+     *
+     * Records with the same record key go to the same partition, and those without one are distributed round-robin. If the producer
+     * has a name, records without a key go to partition 0, and without `resume` so do those with a key. The records of each
      * partition are stored in the order of the calls.
      */
     send(topic: string, value: unknown, options?: SendOptions): Promise<Ack>;

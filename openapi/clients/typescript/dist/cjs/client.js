@@ -43,8 +43,9 @@ class Client extends admin_js_1.Admin {
     }
     /**
      * Sends a record. The promise resolves when it is on disk. It is much faster to send many at the same time.
-     * Records with the same record key go to the same partition. Those without one go to each partition in turn. If the
-     * producer has a name, they go to partition 0, and without `resume` so do those with a key. The records of each
+     *
+     * Records with the same record key go to the same partition, and those without one are distributed round-robin. If the producer
+     * has a name, records without a key go to partition 0, and without `resume` so do those with a key. The records of each
      * partition are stored in the order of the calls.
      */
     send(topic, value, options = {}) {
@@ -151,7 +152,10 @@ class Client extends admin_js_1.Admin {
     }
 }
 exports.Client = Client;
-/** Otherwise every record would fail, and become a dead letter, or would count as done without any work. */
+/**
+ * Refuses a handler that cannot work. With a value that is no function, every record would fail and become a dead letter. With a
+ * generator function, every record would count as done without any work.
+ */
 function checkHandler(handler) {
     if (typeof handler !== "function")
         throw (0, errors_js_1.invalid)(`the handler must be a function, not ${typeof handler}`);

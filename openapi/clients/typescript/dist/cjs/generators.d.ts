@@ -1,4 +1,4 @@
-/** The mistake would affect every record, so it stops a worker instead of counting as a failed attempt. */
+/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
 export declare class GeneratorError extends TypeError {
     constructor(cause: string);
 }
@@ -8,7 +8,7 @@ export declare class GeneratorError extends TypeError {
  */
 export declare function refuseGeneratorFunction(callback: unknown, subject: string): void;
 /**
- * Throws if a function has returned a generator, as a wrapper of a generator function does. It goes by the methods, because
- * compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
+ * Throws if a function has returned a generator, as a wrapper of a generator function does. It looks for a generator's methods,
+ * because compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
  */
 export declare function refuseReturnedGenerator(returned: unknown, subject: string): void;

@@ -4,7 +4,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.GeneratorError = void 0;
 exports.refuseGeneratorFunction = refuseGeneratorFunction;
 exports.refuseReturnedGenerator = refuseReturnedGenerator;
-/** The mistake would affect every record, so it stops a worker instead of counting as a failed attempt. */
+/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
 class GeneratorError extends TypeError {
     constructor(cause) {
         super(`${cause}; the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)`);
@@ -20,8 +20,8 @@ function refuseGeneratorFunction(callback, subject) {
         throw new GeneratorError(`${subject} is a generator function`);
 }
 /**
- * Throws if a function has returned a generator, as a wrapper of a generator function does. It goes by the methods, because
- * compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
+ * Throws if a function has returned a generator, as a wrapper of a generator function does. It looks for a generator's methods,
+ * because compilers for older targets replace generators with plain objects. Other iterators and streams lack `throw`.
  */
 function refuseReturnedGenerator(returned, subject) {
     if (typeof returned !== "object" || returned === null)

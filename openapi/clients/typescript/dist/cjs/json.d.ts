@@ -1,4 +1,7 @@
-/** Copies of one snapshot of a program may draw the same random numbers, so the name ends in the time. */
+/**
+ * Returns a unique name. It ends in the time, because programs that are restored from one snapshot may draw the same random
+ * numbers.
+ */
 export declare function randomName(): string;
 /** Like JSON.parse, but an integer beyond Number.MAX_SAFE_INTEGER becomes a bigint. */
 export declare function parse(text: string): unknown;

@@ -6,7 +6,10 @@ exports.copyParsed = copyParsed;
 exports.stringify = stringify;
 // JSON that neither rounds integers nor drops content, as JSON.parse and JSON.stringify do.
 const errors_js_1 = require("./errors.js");
-/** Copies of one snapshot of a program may draw the same random numbers, so the name ends in the time. */
+/**
+ * Returns a unique name. It ends in the time, because programs that are restored from one snapshot may draw the same random
+ * numbers.
+ */
 function randomName() {
     const bytes = globalThis.crypto?.getRandomValues(new Uint8Array(16)) ?? Uint8Array.from({ length: 16 }, () => Math.random() * 256);
     const time = Date.now() * 1000 + (Math.floor(performance.now() * 1000) % 1000);
@@ -54,7 +57,7 @@ function copyParsed(value) {
         return value;
     if (Array.isArray(value))
         return value.map(copyParsed);
-    const copy = { ...value }; // unlike an assignment, this keeps a member named __proto__
+    const copy = { ...value }; // unlike an assignment, this keeps a field named __proto__
     for (const name in copy) {
         const field = copy[name];
         if (typeof field === "object" && Object.hasOwn(copy, name))
@@ -65,7 +68,7 @@ function copyParsed(value) {
 /** Like JSON.stringify, but it writes every digit of an integer, and throws where content would be lost. */
 function stringify(value) {
     if (isPlain(value, 0))
-        return JSON.stringify(value); // which is several times as fast without a replacer
+        return JSON.stringify(value); // JSON.stringify is several times as fast without a replacer
     let prefix = "";
     function check(name, part) {
         if (typeof part === "bigint" || (typeof part === "number" && isLargeInteger(part))) {
@@ -88,7 +91,7 @@ function stringify(value) {
         throw (0, errors_js_1.invalid)(`${typeof value} cannot be JSON`);
     return prefix ? text.replace(new RegExp(`"${prefix}(-?\\d+)"`, "g"), "$1") : text;
 }
-/** A value that is nested more deeply may be a cycle. */
+/** `isPlain` gives up at this depth, because the value may contain a cycle. */
 const plainDepth = 32;
 /** Tells whether a value has only parts that JSON.stringify surely writes as they are. */
 function isPlain(value, depth) {
@@ -109,9 +112,15 @@ function isPlain(value, depth) {
     }
     return true;
 }
-/** JSON.stringify would round it to 17 digits and fill it up with zeros. From 1e21 on, it writes an exponent. */
+/**
+ * Recognises an integer that JSON.stringify would round to 17 digits and pad with zeros. From 1e21 on, it writes an exponent
+ * instead.
+ */
 const isLargeInteger = (n) => Math.abs(n) > Number.MAX_SAFE_INTEGER && Math.abs(n) < 1e21;
-/** Names a part of a value that JSON.stringify would turn into null, {} or an object of indexes. */
+/**
+ * Describes a part of a value that JSON.stringify would turn into null, {} or an object of indexes. Returns undefined for any
+ * other.
+ */
 function lostAs(part, parent, name) {
     if (typeof part === "number")
         return Number.isFinite(part) ? undefined : String(part);

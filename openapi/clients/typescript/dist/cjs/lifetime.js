@@ -1,7 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ReaderLifetime = void 0;
-// How a reader ends: at the last record, by an error, or because the program cancels it.
+// Tracks how a reader ends: at the last record, with an error, or because the program cancels it.
 const abort_js_1 = require("./runtime/abort.js");
 const slips_js_1 = require("./slips.js");
 const cancelled = new Error("the reader was cancelled");
@@ -13,15 +13,16 @@ class ReaderLifetime {
     constructor(advice) {
         this.#advice = advice;
     }
-    /** For the reader's requests. */
+    /** The signal for the reader's requests. It is aborted when the reader is cancelled. */
     get signal() {
         return this.#cancel.signal;
     }
-    /** Passes pages on until the reader is cancelled. If the caller's `signal` is aborted, it throws the reason. */
+    /** Yields the pages until the reader is cancelled. If the caller's `signal` is aborted, it throws the reason. */
     async *run(pages, signal) {
         try {
             while (this.#state === "open") {
-                // It listens only while it waits, so that a signal does not keep a reader that the program has dropped.
+                // Listen only while waiting for a page. Otherwise a long-lived signal would keep a reader in memory that the program has
+                // dropped.
                 const unlisten = (0, abort_js_1.onAbort)(signal, () => (0, abort_js_1.abort)(this.#cancel, (0, abort_js_1.reasonOf)(signal)));
                 const page = await pages.next().finally(unlisten);
                 if (page.done)
@@ -42,11 +43,11 @@ class ReaderLifetime {
         }
     }
     /**
-     * Makes a generator's `return` cancel the reader. Its own would queue behind the wait for the next record, so a follower
-     * that a stream has cancelled would keep its connection until a record comes.
+     * Makes a generator's `return` cancel the reader. The built-in `return` would queue behind the wait for the next record, so a
+     * cancelled follower would keep its connection until a record arrives.
      *
-     * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` or
-     * an abort does not, because that is how a running loop learns that another part of the program has cancelled it.
+     * A generator that has ended early looks like an empty topic, so using it again gets a warning. A `next` after `return` or an
+     * abort does not, because that is how a running loop learns that another part of the program has cancelled it.
      */
     watch(records) {
         const [next, finish] = [records.next.bind(records), records.return.bind(records)];

@@ -1,7 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.fetchLimits = fetchLimits;
-// What a server can do. Older ones refuse or ignore the parameters that they do not know.
+// Asks a server for its capabilities and limits. Older servers refuse or ignore the parameters that they do not know.
 const errors_js_1 = require("./errors.js");
 async function fetchLimits(server, deadline, signal) {
     const response = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });

@@ -17,8 +17,10 @@ declare const optionsByMethod: {
     dismissAllDeadLetters: Set<string>;
 };
 /**
- * Warns of options that a method would ignore. A falsy value passes, as in `isKeyed && { key }`. `next` is the argument after
- * the options: Array.map and forEach pass an index and then their array.
+ * Warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
+ *
+ * `next` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and `options`
+ * is only an index.
  */
 export declare function checkOptions(method: keyof typeof optionsByMethod, options: unknown, next?: unknown): void;
 /**

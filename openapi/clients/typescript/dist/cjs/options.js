@@ -29,7 +29,10 @@ const optionsByMethod = {
     listDeadLetters: new Set(["key"]),
     dismissAllDeadLetters: new Set(["key"]),
 };
-/** The options that each name may stand for, best first. Python's client says `start`, and has no units in its names. */
+/**
+ * Maps each spelling that a program may use to the options that it may have meant, best first. The synonyms include the names of
+ * Python's client, which says `start`, and has no units in its names.
+ */
 const meanings = new Map();
 const synonyms = [["from", "offset", "start"], ["where", "filter"], ["leaseMs", "lease"], ["retryDelayMs", "retryDelay"], ["ttlMs", "ttl"]];
 for (const option of Object.values(optionsByMethod).flatMap((options) => [...options])) {
@@ -40,11 +43,13 @@ for (const option of Object.values(optionsByMethod).flatMap((options) => [...opt
             meanings.set(spelling, group);
     }
 }
-/** Objects that may be the value of an option, but never hold options. */
+/** The kinds of objects that may be the value of an option, but are never an object of options. */
 const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSignal", "Headers", "Uint8Array"]);
 /**
- * Warns of options that a method would ignore. A falsy value passes, as in `isKeyed && { key }`. `next` is the argument after
- * the options: Array.map and forEach pass an index and then their array.
+ * Warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
+ *
+ * `next` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and `options`
+ * is only an index.
  */
 function checkOptions(method, options, next) {
     if (!options || Array.isArray(next))

@@ -30,10 +30,10 @@ export interface ReadTopicOptions extends CommonOptions {
 }
 /** The records of a topic. Pass its `cursor` to `readTopic` to continue with the next one. */
 export interface TopicReader<T = unknown> extends AsyncGenerator<StoredRecord<T>, void, undefined> {
-    /** The position after the last record that was returned; undefined before the server's first answer. */
+    /** The position after the last record that was returned. It is undefined before the server's first response. */
     readonly cursor: string | undefined;
 }
-/** It is below the idle limits that proxies commonly have. */
+/** How long a long poll waits. This is below the idle timeouts that proxies commonly have. */
 export declare const longPollMs = 20000;
 export declare const startText: (from?: Start) => string;
 export declare const recordsPath: (topic: string, partition?: number) => string;

@@ -3,7 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.recordsPath = exports.startText = exports.longPollMs = void 0;
 exports.readPartition = readPartition;
 exports.readTopic = readTopic;
-// Reading a partition or a whole topic, page by page.
+// Reads a partition or a whole topic, page by page.
 const cursor_js_1 = require("./cursor.js");
 const errors_js_1 = require("./errors.js");
 const lifetime_js_1 = require("./lifetime.js");
@@ -14,13 +14,13 @@ const abort_js_1 = require("./runtime/abort.js");
 const selection_js_1 = require("./selection.js");
 const server_js_1 = require("./server.js");
 const slips_js_1 = require("./slips.js");
-/** It is below the idle limits that proxies commonly have. */
+/** How long a long poll waits. This is below the idle timeouts that proxies commonly have. */
 exports.longPollMs = 20_000;
 const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
 exports.startText = startText;
 const recordsPath = (topic, partition) => (0, server_js_1.path)("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
 exports.recordsPath = recordsPath;
-/** Returns one answer after the other, until the reader is cancelled. */
+/** Yields one page after the other, until the end, or until the reader is cancelled. */
 function pages(server, source, options, lifetime) {
     return lifetime.run(fetchPages(server, source, options, lifetime.signal), options.signal);
 }
@@ -49,14 +49,14 @@ async function* fetchPages(server, source, options, signal) {
     async function begin(startParameter) {
         if (source.expectsOnePartition)
             await checkPartitions(server, source.topic, signal);
-        return read(startParameter, 0); // without a wait, or "latest" would mean another place if the answer is lost after it
+        return read(startParameter, 0); // no long poll, or after a lost response "latest" would mean a later position
     }
     let page = await begin(source.first).catch(async (error) => {
         const mayBeCreated = follow && limits?.isStream(source.topic) && !source.first.startsWith("cursor=");
         if (!(0, errors_js_1.hasCode)(error, "unknown-topic") || !mayBeCreated)
             throw error;
         await awaitTopic(server, source.topic, signal);
-        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all its records are newer than this reader
+        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all records of the new topic are newer than this reader
     });
     for (let waited = false;; waited = follow) {
         // The check follows the read of the page, so it also notices a rollback while that read was being retried.
@@ -67,11 +67,11 @@ async function* fetchPages(server, source, options, signal) {
         if (follow ? page.closed : atEnd)
             return;
         if (atEnd && waited && page.records.length === 0)
-            await (0, server_js_1.pause)(100); // a server that is shutting down answers at once
+            await (0, server_js_1.pause)(100); // a server that is shutting down responds at once
         page = await read("nextOffset" in page && !page.cursor ? `offset=${page.nextOffset}` : `cursor=${page.cursor}`, follow ? exports.longPollMs : 0);
     }
 }
-/** Waits for the first append to create a stream, but not for ever: it may have expired instead. */
+/** Waits for the first append to create a stream. It gives up at the deadline, because the stream may have expired instead. */
 async function awaitTopic(server, topic, signal) {
     const deadline = server.deadline();
     while (performance.now() < deadline) {
@@ -85,7 +85,7 @@ async function awaitTopic(server, topic, signal) {
             if (!(0, errors_js_1.hasCode)(error, "unknown-topic"))
                 throw error;
         }
-        await (0, server_js_1.pause)(100); // a server that is shutting down answers at once
+        await (0, server_js_1.pause)(100); // a server that is shutting down responds at once
     }
 }
 async function checkPartitions(server, topic, signal) {
@@ -95,7 +95,10 @@ async function checkPartitions(server, topic, signal) {
         throw new RangeError(`${topic} has ${partitions} partitions; say which one to read, 0 to ${partitions - 1}, or use readTopic`);
     }
 }
-/** A generator begins to run only at its first `next`. By then, the caller may have changed the options for another reader. */
+/**
+ * Copies the options at once. A generator begins to run only at its first `next`, and by then the caller may have changed them
+ * for another reader.
+ */
 function copyCommonOptions(given) {
     return { ...(0, options_js_1.copyOptions)(given, ["follow", "raw", "signal", "contains"]), where: (0, selection_js_1.copyWhere)(given.where) };
 }
@@ -122,7 +125,10 @@ function readTopic(server, topic, given) {
     const { bookmarks } = position;
     const lifetime = new lifetime_js_1.ReaderLifetime("call readTopic again, with the cursor of this reader");
     let isFirstPage = true;
-    /** After a rollback, a bookmark would skip new records. So it is checked at the start, and whenever it is applied to a page. */
+    /**
+     * Returns the cursors that must still be valid for a page. After a rollback, a bookmark would skip new records, so it is
+     * checked at the start, and whenever it is applied to a page.
+     */
     function cursorsToCheck({ records }) {
         const applied = [...bookmarks].filter(([partition]) => isFirstPage || records.some((record) => record.partition === partition));
         return new Set(applied.map(([, { pageEnd }]) => pageEnd).filter(Boolean));

@@ -2,7 +2,8 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkReturned = checkReturned;
 exports.warnOfReturnedResult = warnOfReturnedResult;
-// What handlers and the functions of transactions return. The client ignores it, so some values show that work is being lost.
+// Checks what handlers and the functions of transactions return. The client ignores those values, so some of them show that work
+// is being lost.
 const generators_js_1 = require("./generators.js");
 const slips_js_1 = require("./slips.js");
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */

@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.searchQuery = searchQuery;
 exports.copyWhere = copyWhere;
-// The conditions that select the records of a read.
+// Turns the options `where` and `contains`, which select the records of a read, into query parameters.
 const errors_js_1 = require("./errors.js");
 const slips_js_1 = require("./slips.js");
 /** Returns the query parameters of the conditions that are given, each with & in front. */

@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.stringifySettings = stringifySettings;
 exports.checkFilter = checkFilter;
-// The settings of topics, sources and pushes as JSON. The server refuses a wrong setting, but never sees one that
+// Encodes the settings of topics, sources and pushes as JSON. The server refuses a wrong setting, but never sees one that
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 const errors_js_1 = require("./errors.js");
 const slips_js_1 = require("./slips.js");
@@ -16,7 +16,7 @@ function stringifySettings(settings) {
         return value;
     });
 }
-/** Tells whether an object keeps its content elsewhere than in its fields. */
+/** Tells whether JSON.stringify would lose an object's content, because that is not in its fields, as with a Map. */
 function losesContent(value) {
     if (typeof value !== "object" || value === null || ["Array", "String", "Number", "Boolean"].includes((0, slips_js_1.kindOf)(value)))
         return false;

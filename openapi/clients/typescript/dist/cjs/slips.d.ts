@@ -1,11 +1,11 @@
 /**
- * Warns once in a program, even if it creates a client for each request. The warning is noted first, so a console.warn that
- * sends records with the same slip cannot loop.
+ * Prints a warning only once in a program, even if that creates a client for each request. The message is remembered before it is
+ * printed, so a console.warn that sends records with the same mistake cannot loop.
  */
 export declare function warnOnce(message: string): void;
 /**
- * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17
- * and for "17" separately, and the server would take one for a retry of the other.
+ * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17 and
+ * for "17" separately, and the server would mistake one for a retry of the other.
  */
 export declare function nameOf(kind: string, name: unknown): string;
 /** Returns an option's number, or `fallback` if it has none. With NaN, a worker could wait forever. */

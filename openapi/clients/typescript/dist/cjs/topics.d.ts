@@ -4,29 +4,29 @@ export interface TopicMetadata {
     partitions: number;
     maxBatchBytes: number;
     closedAt?: string;
-    /** The server is a gateway. */
+    /** True if the server is a gateway in front of Kafka. */
     inKafka: boolean;
 }
 export interface LookupOptions {
     signal?: AbortSignal | undefined;
     deadline?: Deadline;
 }
-/** Stands in for a topic that was deleted recently. Its partition count is unknown, so it must not route keys. */
+/** Placeholder metadata for a topic that was deleted recently. Its partition count is unknown, so it must not be used to route keys. */
 export declare const deletedTopic: TopicMetadata;
-/** Remembers the topics that are open. */
+/** The metadata cache. Closed topics are not cached. */
 export declare class Topics {
     #private;
     constructor(server: Server);
     /**
-     * Describes a topic, or what its first append will create. Callers share one request, which keeps them in order. A caller
-     * with a signal asks alone, so that it can stop while the server is down.
+     * Returns a topic's metadata, or for a missing topic what its first append will create. Concurrent callers share one request,
+     * which keeps them in order. A caller with a signal makes its own request, so that it can stop while the server is down.
      */
     get(topic: string, { signal, deadline }?: LookupOptions): Promise<TopicMetadata>;
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic: string): TopicMetadata | undefined;
     /** Tells whether the server has described the topic. */
     exists(topic: string): boolean;
-    /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
+    /** Makes the next call of `get` ask the server again. Calls that are already waiting get their response first. */
     forget(topic: string): Promise<void>;
     /** Makes the next call of `get` ask again, if the server lacks the topic, or one of its known partitions. */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;

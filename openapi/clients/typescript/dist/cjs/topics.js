@@ -1,26 +1,26 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Topics = exports.deletedTopic = void 0;
-// What a writer knows of its topics.
+// Caches the metadata of the topics that a client writes to, such as their partition counts.
 const errors_js_1 = require("./errors.js");
 const limits_js_1 = require("./limits.js");
 const server_js_1 = require("./server.js");
 const deadline_js_1 = require("./transport/deadline.js");
-/** For how long a topic counts as missing. Somebody may create it with another number of partitions. */
+/** How long the metadata of a missing topic is used. Another program may create the topic with another number of partitions. */
 const predictionMs = 1_000;
-/** After this time, it looks whether a topic has got more partitions. */
+/** After this time, the client checks whether a topic has got more partitions. */
 const refreshMs = 300_000;
-/** For how long after a topic was created or has grown a response may not show that. */
+/** How long a gateway's responses may still be stale after a topic was created or has grown. */
 const maxStalenessMs = 60_000;
 const defaultBatchBytes = 1 << 20;
-/** Stands in for a topic that was deleted recently. Its partition count is unknown, so it must not route keys. */
+/** Placeholder metadata for a topic that was deleted recently. Its partition count is unknown, so it must not be used to route keys. */
 exports.deletedTopic = { partitions: 1, maxBatchBytes: defaultBatchBytes, inKafka: false };
-/** Kafka does not record when a topic was created. */
+/** Recognises a gateway's topic by its missing creation time, which Kafka does not record. */
 const isInKafka = (topic) => topic.createdAt === undefined;
 /**
- * Returns what to believe of a topic after a new response. A gateway whose broker lags can report too few partitions, or no
- * topic. Believing that would move keys to other partitions, and so break their order. A single server's count is always right,
- * and can fall in a rollback.
+ * Returns the cache entry for a new response. A gateway whose broker lags can report too few partitions, or no topic. Trusting
+ * that would move keys to other partitions, and so break their order, so the peak count is kept. A single server's count is
+ * always right, and can fall in a rollback.
  */
 function reconcile(peak, { metadata, isPredicted, topicId }) {
     const fetchedAt = performance.now();
@@ -34,7 +34,7 @@ function reconcile(peak, { metadata, isPredicted, topicId }) {
     }
     return { metadata, isPredicted, fetchedAt, peak: isPredicted ? peak : { partitions, topicId, firstSeenAt: fetchedAt } };
 }
-/** Remembers the topics that are open. */
+/** The metadata cache. Closed topics are not cached. */
 class Topics {
     #server;
     #cache = new Map();
@@ -43,8 +43,8 @@ class Topics {
         this.#server = server;
     }
     /**
-     * Describes a topic, or what its first append will create. Callers share one request, which keeps them in order. A caller
-     * with a signal asks alone, so that it can stop while the server is down.
+     * Returns a topic's metadata, or for a missing topic what its first append will create. Concurrent callers share one request,
+     * which keeps them in order. A caller with a signal makes its own request, so that it can stop while the server is down.
      */
     get(topic, { signal, deadline = this.#server.deadline() } = {}) {
         const shared = signal ? undefined : this.#lookups.get(topic);
@@ -78,7 +78,7 @@ class Topics {
         const entry = this.#cache.get(topic);
         return entry !== undefined && !entry.isPredicted && !entry.isOutdated;
     }
-    /** Makes the next call of `get` ask again. Those that are waiting get their answer first. */
+    /** Makes the next call of `get` ask the server again. Calls that are already waiting get their response first. */
     async forget(topic) {
         await this.#lookups.get(topic)?.result.catch(() => { });
         this.#cache.delete(topic);
@@ -92,7 +92,10 @@ class Topics {
         if (lacksKnownPartition || (0, errors_js_1.hasCode)(error, "unknown-topic"))
             entry.isOutdated = true;
     }
-    /** No record waits for this, or fails with it. The old number of partitions stays in use meanwhile. */
+    /**
+     * Updates the partition count in the background. The old count stays in use meanwhile, so no record waits for this or fails
+     * with it.
+     */
     async #refresh(topic, entry) {
         entry.fetchedAt = performance.now();
         const attempt = await this.#server.attempt("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline: 0 });

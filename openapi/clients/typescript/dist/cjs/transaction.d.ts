@@ -18,14 +18,14 @@ export interface AppendEachOptions {
     /** What happens if a value has no idempotency key: the whole call is refused (the default), or the value is stored. */
     missingKey?: "refuse" | "store";
 }
-/** What has become of a list of values with an idempotency key in each. */
+/** The result of `appendEach`. */
 export interface EachAck {
     partition: number;
-    /** Of the first that was stored now; null if there is none. */
+    /** The offset of the first value that this call has stored, or null if it has stored none. */
     offset: number | null;
-    /** How many were stored now. */
+    /** How many values this call has stored. */
     count: number;
-    /** How many were left out, because their idempotency keys were known. */
+    /** How many values were left out, because their idempotency keys were known. */
     duplicates: number;
     /** Only with `missingKey: "store"`: how many had no idempotency key. `count` and `duplicates` include them. */
     withoutKey?: number;
@@ -35,7 +35,7 @@ export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
     send(topic: string, value: unknown, options?: SendOptions): void;
 }
-/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
 export declare function collect(fill: (tx: Transaction) => unknown, subject: string): Promise<{
     records: Outgoing[];
     returned: unknown;
@@ -46,15 +46,18 @@ interface TransactOptions {
     commits?: Schemas["TransactionCommit"][];
     signal?: AbortSignal;
 }
-/** Sends one request for each write, until it is answered. */
+/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
 export declare class Writer {
     #private;
     constructor(server: Server, topics: Topics, idPool: IdPool, fence: NameFence);
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**
-     * Stores records, together with a consumer's commits. Records without a record key follow their `home`, which keeps
-     * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
+     * Stores records, together with a consumer's commits.
+     *
+     * A record without a record key goes to the partition that its `home` selects, which keeps the results of one input partition
+     * in order. Without a `home`, the idempotency key selects the partition, so that a repeat by another process is the same
+     * request.
      */
     transact(records: Outgoing[], { deadline, idempotencyKey, commits, signal }: TransactOptions): Promise<Ack[]>;
 }

@@ -3,7 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Writer = void 0;
 exports.collect = collect;
 exports.sendableKey = sendableKey;
-// Writes that take one request, and are safe to retry: single records, lists and transactions.
+// Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
 const errors_js_1 = require("./errors.js");
 const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
@@ -13,7 +13,7 @@ const record_js_1 = require("./record.js");
 const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
 const slips_js_1 = require("./slips.js");
-/** Returns what a function sends with its transaction, and what it returns. `subject` names it in errors and warnings. */
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
 async function collect(fill, subject) {
     const records = [];
     let open = true;
@@ -33,13 +33,13 @@ async function collect(fill, subject) {
         open = false;
     }
 }
-/** Sends one request for each write, until it is answered. */
+/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
 class Writer {
     #server;
     #topics;
     #idPool;
     #fence;
-    /** The server has said that it knows the parameter keyFrom. */
+    /** True once the server has said that it knows the parameter keyFrom. */
     #takesKeyFrom = false;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
@@ -55,7 +55,7 @@ class Writer {
         const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
         try {
-            // A single server needs only a few bytes for a random key.
+            // Only a gateway needs the id pool. A single server needs just a few bytes to remember a random key.
             let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
             response ??= await this.#server.call("POST", url, {
                 member: "baseOffset",
@@ -97,8 +97,11 @@ class Writer {
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
     }
     /**
-     * Stores records, together with a consumer's commits. Records without a record key follow their `home`, which keeps
-     * their order. Without one they follow the idempotency key, so that a repeat by another process is the same request.
+     * Stores records, together with a consumer's commits.
+     *
+     * A record without a record key goes to the partition that its `home` selects, which keeps the results of one input partition
+     * in order. Without a `home`, the idempotency key selects the partition, so that a repeat by another process is the same
+     * request.
      */
     async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
         const [first] = records;
@@ -151,7 +154,7 @@ async function sendableKey(key = (0, json_js_1.randomName)()) {
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", bytes));
     return new TextEncoder().encode(`sha256:${Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("")}`);
 }
-/** Unlike TextEncoder, it keeps different halves of emojis apart. */
+/** Encodes one character as UTF-8. TextEncoder would replace all lone surrogates with one character, and so merge different keys. */
 function utf8(char) {
     const code = char.charCodeAt(0);
     if (code < 0x80)

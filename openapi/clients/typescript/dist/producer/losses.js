@@ -1,4 +1,4 @@
-/** All lanes with the same producer id share its claim. */
+/** The producer ids that have had their warning. The request that claimed an id stands for it, because all its senders share that. */
 const reportedClaims = new WeakSet();
 /** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
 export function countKeptRecords({ code, problem }, epoch, inKafka) {

@@ -1,9 +1,10 @@
-// The records of one partition, from `send` to their outcome. These rules keep each record once and in order:
+// A partition sender batches the records of one partition, sends them, and retries until each is stored or has failed. These
+// rules keep the records in order, and store none twice:
 //
-// - Up to five batches are in flight, counted from the oldest that has no outcome. The server remembers no more.
-// - Only the oldest is ever sent again. After a failure, nothing new is sent until the lane has caught up.
-// - A batch that was sent gets other numbers only if it cannot be stored under its old ones, because a batch before it
-//   is missing for good.
+// - Up to five batches are in flight, counted from the oldest that has not completed. The server remembers no more than five.
+// - Only the oldest batch is ever resent. After a failure, no new batch is sent until the failed ones have completed.
+// - A batch that was sent gets new sequence numbers only if it cannot be stored under its old ones, because an earlier batch will
+//   never be stored.
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { path, pause, retryDelayMs } from "../server.js";
 import { gather } from "./gather.js";
@@ -17,27 +18,27 @@ const maxEpoch = 32_766;
 export class PartitionSender {
     topic;
     partition;
-    /** After the last batch that is stored; undefined before the first is sent. */
+    /** The position after the last stored batch. It is undefined until the first batch is sent. */
     position;
-    /** Ends when all records have an outcome. */
+    /** The send loop, while it runs. It ends when all records are stored or have failed. */
     running;
     #context;
     #inKafka;
-    /** Only a batch of a single record can be too large for the topic. */
+    /** The size limit for a batch. It is so low that only a batch of a single record can be too large for the topic. */
     #maxChars;
-    /** The records that are in no batch yet, and their length. */
+    /** The records that are not in a batch yet. `#waitingChars` is the length of their JSON. */
     #waiting = [];
     #waitingChars = 0;
-    /** The batches without an outcome, oldest first. */
+    /** The batches that have not completed, oldest first. */
     #inflight = [];
     #producerId;
-    /** A request for an id has failed since the last batch was stored. */
+    /** True if a request for a producer id has failed since the last batch was stored. */
     #idRequestFailed = false;
     /** How often the oldest batch has been given a new id. */
     #renumberings = 0;
-    /** The error after which a named producer stores nothing more here. */
+    /** The error that has stopped a named producer in this partition. */
     #failure;
-    /** The topic has refused the last batch for that reason. */
+    /** True if the last batch was refused because the topic is closed. */
     #isTopicClosed = false;
     /**
      * False if the last batch has failed, or if the topic may be missing, because a combined request does not create it. The next
@@ -49,7 +50,7 @@ export class PartitionSender {
         this.#inKafka = inKafka;
         this.topic = topic;
         this.partition = partition;
-        this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 has up to 3 bytes for each
+        this.#maxChars = Math.min(maxBatchChars, maxBatchBytes / 3); // UTF-8 needs up to 3 bytes for each character
         this.#expectsSuccess = context.topics.exists(topic);
     }
     add(pending) {
@@ -88,15 +89,15 @@ export class PartitionSender {
         this.#waitingChars -= chars;
         return { records: this.#waiting.splice(0, count), isNew: true };
     }
-    /** Sends full batches behind those in flight. Fewer records wait for the answers, so that they share one request. */
+    /** Sends full batches behind those in flight. A partial batch waits for the responses, so that it can collect more records. */
     #sendAhead() {
         const inflight = this.#inflight;
         while (this.#waiting.length >= maxBatchRecords || this.#waitingChars > this.#maxChars) {
             if (inflight.length === 0 || inflight.length >= maxInFlight || inflight.some(({ firstAttempt }) => !firstAttempt || firstAttempt.failed))
                 return;
-            // On a thin line, a batch could arrive long before the one ahead of it, be refused, and have to be sent again.
-            // The size of the last batch serves as the estimate for the next one. The upload budget grows with the sizes that
-            // were really sent, so it might never have room for a higher estimate.
+            // On a slow link, a batch could arrive long before its predecessor, be refused, and have to be sent again. So it is sent
+            // ahead only if the upload budget has space. The size of the last batch serves as the estimate for the next one: the budget
+            // grows with the sizes that were really sent, so a higher estimate might never fit.
             if (!this.#context.server.uplink.canSpare(inflight.at(-1)?.firstAttempt?.request.body?.length ?? 0))
                 return;
             if (!this.#context.ids.isOwn(this.#producerId))
@@ -106,7 +107,7 @@ export class PartitionSender {
             inflight.push(batch);
         }
     }
-    /** Numbers a batch to follow those `ahead` of it, and sends it once. */
+    /** Gives a batch the sequence numbers after the batches `ahead` of it, and makes its first attempt. */
     #sendOnce(batch, ahead) {
         const { records, isNew = false } = batch;
         const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
@@ -133,11 +134,11 @@ export class PartitionSender {
         const attempt = await oldest.firstAttempt.attempt;
         if ("answer" in attempt)
             return attempt.answer;
-        // An early batch may have been refused only because it came before its turn.
+        // A pipelined batch may have been refused only because it arrived before its predecessor, so that refusal does not count.
         const counted = isPipelined && isRefusal(attempt.error) ? undefined : attempt;
         return this.#context.server.call("POST", this.#url, { ...request, deadline: this.#deadline }, counted);
     }
-    /** Gets a producer id if the lane needs one. No batch has been sent under its present numbers. */
+    /** Gets a producer id if the sender needs one. Call it only while no batch has been sent under its current sequence numbers. */
     async #ensureProducerId() {
         const { ids, topics } = this.#context;
         if (this.#failure)
@@ -147,7 +148,8 @@ export class PartitionSender {
         this.#discardId();
         const deadline = this.#deadlineForId();
         try {
-            // The server could take the numbers of a new lane for a retry.
+            // A new sender's sequence starts again, so in a closed topic the server could mistake its batch for a retry, and
+            // acknowledge it.
             if ((await topics.get(this.topic, { deadline })).closedAt)
                 throw topicClosedError(this.topic);
             const producerId = await ids.current(deadline);
@@ -162,8 +164,9 @@ export class PartitionSender {
         }
     }
     /**
-     * Records can use up their time without an outage, behind other batches or while the program is paused. The request
-     * then gets a new deadline, or one lost response would fail them all. That happens only once in an outage.
+     * Returns the deadline for requesting a producer id. Records can use up their time without an outage, behind other batches or
+     * while the program is paused. The request then gets a new deadline, or one lost response would fail them all. That happens
+     * only once in an outage.
      */
     #deadlineForId() {
         const mayHaveWaited = this.#nextSeq > 0 || this.#deadline < performance.now();
@@ -198,7 +201,7 @@ export class PartitionSender {
         for (const pending of records)
             this.#context.buffer.reject(pending, explained);
     }
-    /** Goes on after the oldest batch has failed, in a way that sending it again cannot fix. */
+    /** Handles a failure of the oldest batch that resending it unchanged cannot fix. */
     async #recover(oldest, error) {
         const { records } = oldest;
         this.#expectsSuccess = false;
@@ -206,12 +209,14 @@ export class PartitionSender {
             this.#warnOfLoss(error);
             const { code, problem } = error;
             if (code === "producer-expired" && typeof problem?.lastSeq === "number" && problem.lastEpoch === this.#producerId?.epoch) {
-                // The server has said how far the producer had come, and takes no more from it.
+                // The producer has expired, so the server accepts nothing more from it. Its last stored sequence shows the batch's
+                // outcome.
                 if (problem.lastSeq >= this.#nextSeq + records.length - 1)
                     return this.#completeOldest(oldest, { baseOffset: null, lastOffset: null, duplicate: true });
                 error.outcome = "not-applied";
             }
-            // If a proxy has repeated an early request, one copy may have been refused, and the other stored when its turn came.
+            // A proxy may have repeated a pipelined request. One copy may then have been refused as too early, and the other stored
+            // later.
             if (oldest.firstAttempt?.isPipelined && error.retryable && !newIdCodes.includes(code))
                 error.outcome = "unknown";
             if (isTooLargeAfterLoss(error) && (await this.#isOldestMissing()))
@@ -219,7 +224,8 @@ export class PartitionSender {
         }
         if (!isBadContent(error) || records.length === 1)
             return this.#abandon(oldest, error);
-        // Store the others without the bad record. The halves keep their numbers, and so do the batches behind them.
+        // Split the batch to find the bad record, and store the others. The halves keep their sequence numbers, and so do later
+        // batches.
         const half = records.length >> 1;
         this.#inflight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
     }
@@ -231,7 +237,7 @@ export class PartitionSender {
         if (kept !== undefined && kept < this.#nextSeq)
             reportLoss(this.#producerId, this.topic, this.partition, this.#nextSeq - kept);
     }
-    /** Asks the server whether the lane's sequence still ends before the oldest batch. Returns false if it cannot tell. */
+    /** Asks the server whether the producer's stored sequence still ends before the oldest batch. Returns false if it cannot tell. */
     async #isOldestMissing() {
         if (!this.#producerId)
             return false;
@@ -246,14 +252,14 @@ export class PartitionSender {
         catch (error) {
             if (!(error instanceof OncelogError))
                 return false;
-            // An expired producer has no state, but may have stored the batch. The refusal then says how far it had come.
+            // An expired producer has no state, but may have stored the batch. The refusal then includes its last epoch and sequence.
             const { expiredAt, lastEpoch, lastSeq } = error.problem ?? {};
             if (expiredAt)
                 return typeof lastEpoch === "number" && typeof lastSeq === "number" && endsBeforeOldest(lastEpoch, lastSeq);
             return this.#nextSeq === 0 && hasAnyCode(error, ["unknown-producer-id", "unknown-topic"]);
         }
     }
-    /** Leaves the numbers of the oldest batch unused. It fails, unless a new id can help. */
+    /** Gives up the sequence numbers of the oldest batch. The batch is sent again if a new producer id can help, and otherwise fails. */
     async #abandon(oldest, error) {
         const undecidedBatches = await this.#removeUndecidedBatches(error);
         this.#isTopicClosed = hasCode(error, "topic-closed");
@@ -272,8 +278,8 @@ export class PartitionSender {
         }
     }
     /**
-     * Returns false if the oldest batch has no time left for another id. One may not be enough: the lane gets the id that
-     * another lane has asked for, and a rollback may have lost that one too.
+     * Backs off before the oldest batch gets another producer id, and returns false if it has no time left for that. One new id may
+     * not be enough: the sender can get an id that another sender has requested, and a rollback may have lost that one too.
      */
     async #waitToRenumber() {
         const earlier = this.#renumberings++;
@@ -285,7 +291,7 @@ export class PartitionSender {
         await pause(delayMs);
         return true;
     }
-    /** Makes sure that no later batch gets the numbers of one that has failed with `error`. */
+    /** Makes sure that no later batch reuses the sequence numbers of one that has failed with `error`. */
     #endSequence(error) {
         const { ids } = this.#context;
         for (const batch of this.#inflight)
@@ -300,8 +306,8 @@ export class PartitionSender {
             this.#bumpEpoch();
     }
     /**
-     * Waits for the answers to the batches behind the oldest, which has failed with `error`. If one of them may be stored,
-     * new numbers could store it twice, so it removes them from the flight and returns them.
+     * Waits for the responses to the batches behind the oldest, which has failed with `error`. If one of them may be stored, new
+     * sequence numbers could store it twice. In that case, all of them are removed from `#inflight` and returned.
      */
     async #removeUndecidedBatches(error) {
         const behind = await Promise.all(this.#inflight.slice(1).map(async (batch) => ({ batch, attempt: await batch.firstAttempt?.attempt })));
@@ -312,9 +318,9 @@ export class PartitionSender {
         return behind;
     }
     /**
-     * Starts again at 0 under the next epoch. A request that is still on its way can then not be stored after newer records.
-     * A new id would not do: the server learns of an epoch only from a batch that it stores, so a record that was given up
-     * before this failure could still be stored under the old id.
+     * Restarts at sequence 0 under the next epoch, so that a request which is still in flight cannot be stored after newer records.
+     * A new producer id would not be enough. The server learns of an epoch only from a batch that it stores, so a record that was
+     * given up before this failure could still be stored under the old id.
      */
     #bumpEpoch() {
         if (this.#producerId && this.#producerId.epoch < maxEpoch)
@@ -323,13 +329,13 @@ export class PartitionSender {
             this.#discardId();
         this.position = initialPosition;
     }
-    /** Starts again at 0 under a new id, for when the old one is of no more use. */
+    /** Discards a producer id that can no longer be used. The next batch starts at sequence 0 under a new one. */
     #discardId() {
         if (this.#producerId)
             this.#context.ids.discard(this.#producerId);
         this.#producerId = undefined;
     }
-    /** The batches behind the oldest end with it, so it is tried for as long as the newest of their records may be. */
+    /** The deadline of the newest record in flight. The oldest batch is retried until then, because later batches fail with it. */
     get #deadline() {
         return this.#inflight.at(-1)?.records.at(-1)?.deadline ?? 0;
     }

@@ -1,4 +1,4 @@
-// The producer: it puts each record into the lane of its partition, which sends it in the background.
+// The producer accepts the records of `send`, and hands each to the sender of its partition, which sends it in the background.
 import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "../errors.js";
 import { encode, route } from "../record.js";
 import { deletedTopic } from "../topics.js";
@@ -11,14 +11,15 @@ export class Producer {
     #ids;
     #context;
     #skipper;
-    /** By topic and partition. */
+    /** The senders by topic and partition. */
     #senders = new Map();
-    /** The records that wait for the description of their topic. */
+    /** The records that wait for their topic's metadata, by topic. */
     #unrouted = new Map();
+    /** The counter that distributes records without a key among the partitions. */
     #roundRobin = 0;
-    /** The program resumes or has called `place`, so no record may be missing. */
+    /** True if the program resumes or has called `place`. Sequence numbers then count its input, so no record may be left out. */
     #countsRecords;
-    /** The error after which no more records are taken. */
+    /** The error that has stopped the producer. Later records are refused. */
     #failure;
     #closed = false;
     #hasWarnedOfKeys = false;
@@ -50,7 +51,7 @@ export class Producer {
             pending = this.#buffer.add(encode(topic, value, options));
         }
         catch (error) {
-            // Later records must not get its sequence.
+            // Otherwise the next record would get this one's sequence number, and the count of stored records would be wrong.
             if (this.#countsRecords || (this.#ids.name && hasCode(error, "blocked")))
                 this.#stop(error);
             this.#buffer.noteError(topic, error);
@@ -78,7 +79,7 @@ export class Producer {
         else if (!isEndOfStream)
             this.#warnOfStop(`to partition ${partition} of ${topic}, and perhaps to others,`, failure);
     }
-    /** Tells a program that ignores its errors that they will not end by themselves. */
+    /** Warns once that the producer has stopped. A program that ignores its errors would not notice that they are permanent. */
     #warnOfStop(where, failure) {
         if (this.#hasWarnedOfStop)
             return;
@@ -94,7 +95,7 @@ export class Producer {
         const concernsInput = this.#skipper && hasAnyCode(failure, ["sequence-reused", "unsupported"]);
         throw concernsInput ? markStopped(failure) : stopped(failure);
     }
-    /** Takes no more records, flushes, and checks a resumed input. */
+    /** Stops accepting records, flushes, and checks that a resumed input was complete. */
     async close() {
         this.#closed = true;
         try {
@@ -117,14 +118,14 @@ export class Producer {
     flushTopic(topic) {
         return this.#buffer.flushTopic(topic);
     }
-    /** Forgets a topic once `end` has closed or deleted it. */
+    /** Calls `end`, which closes or deletes a topic, and then drops the state of that topic. */
     async endTopic(topic, end) {
         const before = Array.from(this.#senders.get(topic)?.values() ?? [], (sender) => ({ sender, position: sender.position }));
         const response = await end();
         await this.#topics.forget(topic);
         this.#skipper?.forgetTopic(topic);
-        this.#ids.positionsAreStale = true; // also without a lane: the claim may list records of earlier runs
-        // A lane that has stored more may have done so in a new topic, so its numbers have to go on.
+        this.#ids.positionsAreStale = true; // even if the topic has no sender, because the claim may list records of earlier runs
+        // A sender that has stored more meanwhile may have done so in a recreated topic, so it must keep its sequence.
         for (const { sender, position } of before)
             if (sender.position === position && !sender.running)
                 this.#dropSender(sender);
@@ -139,6 +140,7 @@ export class Producer {
             this.#senders.delete(sender.topic);
         this.#ids.positionsAreStale = true;
     }
+    /** Looks up a topic's metadata, and then routes the records that have waited for it, in their order. */
     async #routeLater(topic, waiting) {
         this.#unrouted.set(topic, waiting);
         try {
@@ -150,7 +152,7 @@ export class Producer {
         }
         catch (error) {
             if (this.#countsRecords)
-                this.#stop(error); // later records must not get their sequences
+                this.#stop(error); // later records must not get these records' sequence numbers
             for (const pending of waiting)
                 this.#buffer.reject(pending, error);
         }
@@ -158,7 +160,8 @@ export class Producer {
     }
     #lookUp(topic, options) {
         return this.#topics.get(topic, options).catch((error) => {
-            // After `place`, a failed lookup stops a named producer in all topics. One deleted stream must stop only its own lane.
+            // After `place`, a failed lookup stops a named producer in all topics, but one deleted stream must stop only its own
+            // sender. So a producer that does not route by key continues with placeholder metadata.
             const routesKeys = this.#ids.name === undefined || this.#skipper;
             if (routesKeys || !autoCreatePauses.has(error))
                 throw error;
@@ -174,7 +177,7 @@ export class Producer {
         this.#buffer.rejectOverdue(waiting, retryAt, error);
         return false;
     }
-    /** Queues a record, unless an earlier run has stored it, or it shows that the input has changed. */
+    /** Enqueues a record, unless an earlier run has stored it, or the record shows that the input has changed. */
     #route(pending, metadata) {
         const result = this.#skipper?.accept(pending.record, metadata);
         if (!result) {
@@ -188,12 +191,12 @@ export class Producer {
             this.#buffer.resolve(pending, result);
         }
     }
-    /** Puts a record into the lane of its partition. */
+    /** Hands a record to the sender of its partition. */
     #enqueue(pending, metadata) {
         const { record } = pending;
         const { topic } = record;
-        // A named producer stays in one partition, or `place` could not count the records. If it resumes, the record has
-        // been given its partition already.
+        // A named producer stays in one partition, or `place` could not count the records. With `resume`, the record already has its
+        // partition.
         const partition = this.#ids.name === undefined ? route(record, metadata.partitions, () => this.#roundRobin++) : (record.partition ?? 0);
         const ignoresKey = this.#ids.name !== undefined && record.partition === undefined && record.key !== undefined && metadata.partitions > 1;
         if (ignoresKey && !this.#hasWarnedOfKeys) {
@@ -216,10 +219,10 @@ export class Producer {
         if (!Number.isInteger(partition))
             throw invalid("the partition must be an integer"); // "0" would find no records
         this.#countsRecords = true;
-        await this.#lookUp(topic); // records sent before may be waiting for it too
+        await this.#lookUp(topic); // records that were sent earlier may be waiting for this lookup too
         const sender = this.#senders.get(topic)?.get(partition);
-        await sender?.running; // or the program would send their lines again
-        // It returns a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.
+        await sender?.running; // or the position would omit records in flight, and the program would send them again
+        // Return a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.
         return { ...(sender?.position ?? (await this.#ids.startPosition(topic, partition))) };
     }
 }

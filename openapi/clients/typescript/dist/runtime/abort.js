@@ -1,4 +1,4 @@
-// Listening to signals that live for long, such as a worker's, and the reasons of signals.
+// Helpers for abort signals, including long-lived ones such as a worker's.
 //
 // React Native's signals have neither `reason` nor `throwIfAborted`, so the client uses the functions below instead.
 const listenersOf = new WeakMap();
@@ -24,9 +24,10 @@ export function throwIfAborted(signal) {
         throw reasonOf(signal);
 }
 /**
- * Calls `listener` when a signal is aborted, or at once if it is, unless the returned function is called first.
- * In Node.js, AbortSignal.any leaks memory for as long as the signal lives, and more than ten listeners cause a
- * warning. So each signal gets only one.
+ * Calls `listener` when a signal is aborted, or at once if it already is. The returned function removes the listener.
+ *
+ * Each signal gets only one real event listener. In Node.js, more than ten cause a warning, and AbortSignal.any leaks memory for
+ * as long as the signal lives.
  */
 export function onAbort(signal, listener) {
     if (!signal || signal.aborted) {

@@ -4,8 +4,8 @@
 // a server, so the polls of six such pages would block the page that the user sees.
 import { onAbort } from "./abort.js";
 /**
- * A poll can begin after `pagehide`, so Chromium's later event `freeze` ends polls too. It goes to the document and does not
- * bubble, so the window has to capture it.
+ * A poll can begin after `pagehide`, so Chromium's later event `freeze` ends polls too. That event goes to the document and does
+ * not bubble, so the window has to capture it.
  */
 const hideEvents = ["pagehide", "freeze"];
 const showEvents = ["pageshow", "resume"];
@@ -18,7 +18,7 @@ export async function pollUntilHidden(signal, poll) {
     let shown;
     const unlistenToSignal = onAbort(signal, () => ended.abort());
     const unlistenToPage = listen(hideEvents, () => {
-        shown ??= waitUntilShown(signal); // at once, because the page may be frozen before the poll has failed
+        shown ??= waitUntilShown(signal); // start listening now, because the page may be frozen before the poll has failed
         ended.abort(new Error("the page was hidden"));
     });
     const result = await poll(ended.signal).finally(() => {

@@ -29,7 +29,7 @@ export class TokenSource {
         }
     }
     #tokenIn(result) {
-        // This way, readToken warns of an odd token only once.
+        // Reuse the last result, so that readToken warns of an odd token only once.
         if (typeof result === "string" && result === this.#last?.result)
             return this.#last.token;
         const given = result ?? "";
@@ -42,7 +42,7 @@ export class TokenSource {
         return token;
     }
 }
-/** A function that never returns must not hold up its request, and all records behind it, forever. */
+/** Calls the token function with a timeout. One that never returns must not block its request, and all records behind it, forever. */
 function callInTime(tokenFunction, signal) {
     let timer;
     let unlisten;

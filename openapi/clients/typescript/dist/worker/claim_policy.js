@@ -4,35 +4,38 @@
 // claim that brings the pages of all of them is cheaper. The policy does no I/O and has no clock: callers pass the time.
 //
 // The Go and Python clients have the same policy, and all three run producer/consumer/testdata/claim_policy.json.
-/** A worker releases the partitions that it keeps when it has had no record for so long. */
+/** A worker releases the idle partitions that it keeps once it has had no record for this long. */
 export const keepMs = 5_000;
-/** A worker that has been busy for so long leaves its other partitions to other workers. */
+/** A worker that has been busy for this long leaves its other partitions to other workers. */
 export const busyMs = 250;
-/** Up to so many partitions, a slow handler claims one at a time, so that other workers get their share. */
+/** In a topic with up to this many partitions, a slow handler claims one at a time, so that other workers get some too. */
 export const fewPartitions = 64;
 const maxPartitionsPerClaim = 256;
 const defaultClaimBytes = 1 << 20;
 const maxClaimBytes = 4 << 20;
 /** A handler is fast if its pages take less than this on average. */
 const fastPageMs = 2;
-/** From this time for a page, it is worth some claims to share a backlog with other workers. */
+/** If a page takes at least this long, spreading a backlog over several workers is worth the extra claims. */
 const slowPageMs = 20;
-/** The recent pages soon show a change of speed, and the remembered ones show occasional slow calls. */
+/**
+ * The sizes of two samples of page durations. The small one reacts quickly to a change of speed, and the large one includes
+ * occasional slow calls.
+ */
 const recentPages = 16;
 const rememberedPages = 256;
-/** The most that one page counts for. Otherwise a few calls that hung would keep claims at one partition. */
+/** The cap on one page's duration. Otherwise a few calls that hung would keep claims at one partition. */
 const maxPageMs = 1_000;
 const fastWriteMs = 20;
 /** For how long the duration of a write is remembered. */
 const writeMemoryMs = 60_000;
-/** Traffic is heavy if so many pages come within a second, from at least so many partitions. */
+/** Traffic is heavy if this many pages arrive within a second, from at least this many partitions. */
 const heavyTraffic = { pages: 100, partitions: 3 };
 /**
  * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
- * A worker whose few writes all waited behind those of the others would otherwise take a fast server for a slow one.
+ * Otherwise a worker whose few writes all waited behind those of the others would mistake a fast server for a slow one.
  */
 export class WriteTimes {
-    /** The writes that no later write was faster than. The first is the oldest and the fastest. */
+    /** The writes that were faster than all later ones. The first is therefore both the oldest and the fastest. */
     #writes = [];
     /** Whether writes were fast at the time of the last one, however long ago that was. */
     get wereFast() {
@@ -42,7 +45,7 @@ export class WriteTimes {
         this.#writes = this.#writes.filter((write) => write.ms < ms && write.at > now - writeMemoryMs);
         this.#writes.push({ ms, at: now });
     }
-    /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
+    /** Returns the duration of the fastest recent write. The others say less, because a busy worker is late to see its responses. */
     fastestMs(now) {
         return this.#writes.find(({ at }) => at > now - writeMemoryMs)?.ms ?? Infinity;
     }
@@ -61,11 +64,11 @@ export class ClaimPolicy {
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
     #pages = [];
-    /** The largest response since the last one that was late or failed. */
+    /** The size of the largest response since the last claim that was late or failed. */
     #promptChars = 0;
     /** The topic has at least this many partitions. */
     #partitionsSeen = 0;
-    /** These two are means over the last claim that brought records, and at least 1. */
+    /** This and the next field are averages over the last claim that brought records. Both are at least 1. */
     #recordsPerPartition = 1;
     #charsPerRecord = 1;
     /** Whether any claim has brought more than one partition. */
@@ -87,19 +90,19 @@ export class ClaimPolicy {
     /**
      * Returns how many partitions the next claim asks for, and how many records in all of them together.
      *
-     * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
-     * each free call. The limit on records leaves the rest of a burst to other workers.
+     * The claim is usually sized by the handler's speed. If that would leave permits unused, the worker asks for one partition and
+     * one record for each free permit. The limit on records leaves the rest of a burst to other workers.
      */
     planClaim(now, freePermits, maxRecords) {
         const partitions = this.partitionsForHandlerSpeed(now, freePermits);
         // If the records do not fit into the response, the server needs a second write to take partitions back.
         const callsToFill = Math.min(freePermits, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
         const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
-        // With fast writes, small claims fill the free calls soon enough, whereas one wide claim could take all of a small topic from
-        // other workers just before a burst.
+        // With fast writes, small claims use up the free permits soon enough, whereas one wide claim could take all of a small topic
+        // from other workers just before a burst.
         const prefersSmallClaims = this.#writeTimes.wereFast && this.#partitionsSeen <= fewPartitions;
-        // The server splits up a crashed worker's partitions. Claiming all the parts at once would lose them all in the next crash, so
-        // a new worker finishes some calls before it fills its free calls a second time.
+        // The server splits up a crashed worker's partitions. A worker that claimed them all again would lose them all in its next
+        // crash. So after one claim for several partitions, a new worker must finish some calls before it makes another wide claim.
         const mayBeInCrashLoop = this.#hasClaimedSeveral && this.#pageDurations.length < recentPages;
         const mayFillCalls = this.#partitionsSeen > 1 && !prefersSmallClaims && !mayBeInCrashLoop;
         if (leavesCallsFree && mayFillCalls)
@@ -107,8 +110,8 @@ export class ClaimPolicy {
         return { maxPartitions: Math.min(partitions, maxRecords), limit: maxRecords };
     }
     /**
-     * Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers. In a small topic,
-     * one claim for its free calls may have taken them all.
+     * Tells whether a worker with a backlog offers other workers the partitions that it has claimed together. In a small topic, one
+     * wide claim may have taken all partitions.
      */
     sharesBacklogEarly() {
         return this.#partitionsSeen <= fewPartitions && this.#pageMs() >= slowPageMs;
@@ -134,7 +137,7 @@ export class ClaimPolicy {
             return this.#minClaimBytes;
         return Math.min(Math.max(2 * this.#promptChars, this.#minClaimBytes), maxClaimBytes);
     }
-    /** Tells whether a response may have had no room for the next record. */
+    /** Tells whether a response may have had no space for the next record. */
     isNearlyFull(now, chars) {
         return chars > this.maxBytes(now) / 2;
     }
@@ -171,7 +174,7 @@ export class ClaimPolicy {
                 break;
             this.#claimedAt.delete(partition);
         }
-        // A program's workers can keep a small topic between them. If one released all its partitions for exceeding its share,
+        // A program's workers can keep all of a small topic between them. If one released its partitions for exceeding its own limit,
         // the others would exceed theirs, and even light traffic would then need a claim for each record.
         const limit = this.#partitionsSeen > fewPartitions ? this.maxKept : this.#maxKeptByProgram;
         if (Math.max(held, this.#claimedAt.size) > limit)
@@ -197,17 +200,19 @@ export class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * For a serial worker, a gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that
-     * wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
-     * worker counts them as they are, because it would otherwise make wide claims, and take most of a burst from other programs.
+     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time, so a worker
+     * that wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
+     * worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other programs.
      */
     noteWrite(now, ms) {
         this.#writeTimes.add(now, this.#isSerialOnGateway ? Math.max(ms, fastWriteMs) : ms);
     }
     /**
      * Keeps the first claims after an idle time small. The next records may be long jobs, and one wide claim would take them all
-     * while other workers have nothing to do. With slow writes, the extra claims would cost too much. The first claim then
-     * only leaves the program's other workers their shares, which they claim at the same time.
+     * while other workers have nothing to do.
+     *
+     * With slow writes, the extra claims would cost too much. The first claim is then only limited to an equal part of the
+     * partitions, because the program's other workers claim at the same time.
      */
     #slowStartLimit(now) {
         const isIdle = now >= this.#idleAt;
@@ -233,7 +238,7 @@ export class ClaimPolicy {
         return this.#pages.some(({ partition }) => partitions.add(partition).size >= heavyTraffic.partitions);
     }
 }
-/** Leaves out the slowest of several durations, so that one pause of the process does not make the handler look slow. */
+/** Returns the mean of some durations without the slowest, so that one pause of the process does not make the handler look slow. */
 function meanWithoutSlowest(durations) {
     if (durations.length <= 1)
         return durations[0] ?? Infinity;

@@ -1,13 +1,13 @@
-// Waiting for a state that other tasks change.
+// A condition variable for async functions: they wait until a predicate holds, and code that changes the state calls `notify`.
 export class Condition {
     #waiters = new Set();
-    /** Wakes those whose conditions hold now. */
+    /** Wakes the waiters whose predicates hold now. */
     notify() {
         for (const { isReady, wake } of this.#waiters)
             if (isReady())
                 wake();
     }
-    /** Waits until the condition has held at a ring, but at most for `ms`. */
+    /** Returns at once if `isReady` holds. Otherwise it waits until `isReady` holds at a call of `notify`, but at most for `ms`. */
     async waitUntil(isReady, ms = Infinity) {
         if (isReady())
             return;

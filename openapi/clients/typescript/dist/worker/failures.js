@@ -1,4 +1,4 @@
-// What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
+// What a worker does when its handler throws: it reports the failure, and then retries later, stores a dead letter, or stops.
 import { blamesContent, blamesProducer } from "../errors.js";
 import { GeneratorError } from "../generators.js";
 import { decodeCopy } from "../record.js";
@@ -6,11 +6,12 @@ import { deadLetterVariants, reasonOf } from "./dead_letters.js";
 const maxDelayMs = 60_000;
 const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${offset}`;
 /**
- * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
+ * record's dead letter.
  *
- * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
- * place of a function stops them at once.
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so this stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A handler that
+ * returns a generator stops the workers at once.
  */
 export function countFailure(job, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
@@ -40,7 +41,7 @@ export function logStoredDeadLetter(job, { partition, record, attempt, error }) 
     const [origin, reason] = [originOf(job, partition, record), reasonOf(error, 1000)];
     console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
-/** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
+/** Calls `store` with each variant of a dead letter in order, until the server does not refuse one for its content. */
 export async function storeFirstAcceptedVariant(variants, store) {
     try {
         return await store(variants.slice(0, 1));

@@ -3,7 +3,7 @@
 // Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
 // as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
 export class PageLimits {
-    /** Numbers of records, by partition. */
+    /** The most records in a page, by partition. */
     #limits = new Map();
     /** Leaves the records beyond the partition's limit to a later claim. */
     shorten(partition, page) {

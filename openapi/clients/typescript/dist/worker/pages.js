@@ -1,12 +1,12 @@
-// The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
+// Reads and caches the records of a leased partition. No record is cached for long, because it may be erased while it waits.
 import { hasAnyCode, hasCode } from "../errors.js";
 import { recordsPath } from "../reader.js";
 import { pause } from "../server.js";
 import { search } from "./ranges.js";
-/** A handler gets no record that was read longer ago. */
+/** A page that was read longer ago than this is read again before a handler gets its records. */
 const maxAgeMs = 1_000;
 export const pageRecords = 1_000;
-/** How many records are read for a start, unless the starts go through the partition in order. */
+/** How many records are fetched when a call needs an uncached record. While calls proceed in offset order, later reads get larger. */
 const fewRecords = 16;
 const maxPages = 16;
 export const isStale = ({ at }) => performance.now() - at > maxAgeMs;
@@ -18,7 +18,7 @@ export const pageOf = (lease, { records, nextOffset }) => ({
     records,
     at: performance.now(),
 });
-/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+/** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 export async function readPage(job, lease, read) {
     const { server, topic, claim } = job;
     const within = lease.cursor;
@@ -36,13 +36,14 @@ export async function readPage(job, lease, read) {
         const list = await server.call("GET", url, request);
         const { records, nextOffset, highWatermark, cursor, closed = false } = list;
         if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
-            // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
+            // If another read has advanced the cursor meanwhile, read again with that cursor. Replacing it unchecked would hide a
+            // rollback between the two responses.
             if (lease.cursor !== within)
                 return readPage(job, lease, read);
             lease.cursor = { text: cursor, offset: nextOffset };
         }
         if (waitMs > 0 && nextOffset <= from && !closed)
-            await pause(100, signal); // a server that is shutting down answers at once
+            await pause(100, signal); // a server that is shutting down responds at once
         return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
     }
     catch (error) {
@@ -53,18 +54,18 @@ export async function readPage(job, lease, read) {
         return { from, nextOffset: error.problem?.earliestOffset ?? from + 1, records: [], at: performance.now(), trimmed: true };
     }
 }
-/** Returns the index of a page's first record from an offset on. */
+/** Returns the index of a page's first record at or after an offset. */
 export const indexOf = ({ records }, offset) => search(records, (record) => record.offset >= offset);
-/** The pages of a window. */
+/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
 export class PageCache {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
     #job;
     #lease;
     #signal;
-    /** Newest first. */
+    /** The cached pages, newest first. */
     #kept = [];
-    /** The reads for records that are about to start, with the offsets that they may bring. */
+    /** The reads in flight for records whose calls are about to start, with the offsets that they may bring. */
     #loading = new Set();
     constructor(job, lease, signal) {
         this.#job = job;
@@ -86,7 +87,7 @@ export class PageCache {
         this.dropOld();
         return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
     }
-    /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+    /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
     async record({ offset, failures, newest }) {
         let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
         if (!page && offset >= this.earliest)
@@ -103,7 +104,7 @@ export class PageCache {
             this.earliest = Math.max(this.earliest, page.nextOffset);
         return page;
     }
-    /** Reads a few records for an offset, or joins a read that may bring it. After a page that was used up, it reads more. */
+    /** Reads a few records around an offset, or joins a read that may bring it. A read that continues a cached page gets more records. */
     #load(offset, from, waitMs = 0) {
         for (const other of this.#loading)
             if (other.from <= offset && offset < other.end)

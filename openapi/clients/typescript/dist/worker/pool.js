@@ -1,4 +1,5 @@
-// The loop of a worker with a concurrency above 1: it claims partitions, and shares its places among them.
+// The main loop of a worker with a concurrency above 1. It claims partitions, and distributes its permits among them. Each
+// handler call needs a permit, and there are as many as the option `concurrency` says.
 import { onAbort } from "../runtime/abort.js";
 import { Claims, claimWaitMs } from "./claim.js";
 import { busyMs, keepMs } from "./claim_policy.js";
@@ -7,16 +8,22 @@ import { Condition } from "./condition.js";
 import { Handover } from "./handover.js";
 import { PoolCommitter } from "./pool_commits.js";
 import { PoolPartition } from "./pool_partition.js";
-/** Even a worker without a free place claims this often. Otherwise its first partition could keep all others waiting. */
+/** Even a worker without a free permit claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
-/** After it has spared a partition, a worker without a free place does not claim for so long, or it would take that one back. */
+/**
+ * After it has drained a partition for other workers, a worker without a free permit waits this long before it claims. Otherwise
+ * it would take that partition back.
+ */
 const claimPauseMs = 1_000;
+/** The most records that a claim asks for. */
 const claimRecords = 500;
 const smallPageRecords = 32;
 /**
- * Tells whether a page of a full response is worth no further read. The server stops leasing at the partition that fills the
- * response, so small pages before that one are rarely cut, and a later claim brings any rest. Reading hundreds of such
- * partitions would take so long that the next response is full too, and a worker that fell behind once would stay behind.
+ * Tells whether a page in a full response probably has all of its partition's records, so that no further read is needed.
+ *
+ * The server stops leasing at the partition that fills the response, so small pages before that one are rarely cut, and a later
+ * claim brings any rest. Reading hundreds of such partitions would take so long that the next response is full too, and a worker
+ * that fell behind once would stay behind.
  */
 const isProbablyWhole = (grant, all) => grant !== all.at(-1) && grant.claim.records.length < smallPageRecords && !grant.claim.done;
 export class PoolDispatcher {
@@ -26,17 +33,22 @@ export class PoolDispatcher {
     #commits;
     #handover;
     #condition = new Condition();
-    /** Each with the end of its run. The one that has waited longest for a place is first. */
+    /**
+     * The leased partitions, each with a promise that resolves when its `run` has ended. The one that has waited longest for a
+     * permit is first.
+     */
     #held = new Map();
     #permits;
     #freePermits;
+    /** The number of running calls that are retries. */
     #retrying = 0;
     /** When a call last began. */
     #lastStartAt = 0;
     /** When a partition last had an open record. */
     #lastRecordAt = 0;
+    /** When a partition was last being drained early, so that another worker could take it. */
     #sparedAt = -Infinity;
-    /** It is random, so that no sender can choose keys that wait for another's. */
+    /** The hash seed is random, so that no sender can craft record keys that collide with another sender's keys and block them. */
     #seed = Math.floor(Math.random() * 2 ** 32);
     constructor(job, name, concurrency) {
         this.job = job;
@@ -57,13 +69,13 @@ export class PoolDispatcher {
         await this.#commits.close();
         await this.claims.close();
     }
-    /** Fills the free places, from one partition after the other. */
+    /** Hands out the free permits round-robin to the partitions that have a record ready, and starts those calls. */
     startReadyCalls = () => {
         // A partition that starts an attempt moves to the end of the map, where the loop meets it again.
         for (const [partition, run] of this.#held) {
             if (this.#freePermits === 0)
                 return;
-            // Retries take at most half of the places, so that failing records leave room for the others.
+            // Retries take at most half of the permits, so that failing records leave capacity for the others.
             const call = partition.start(this.#retrying < Math.max(1, this.#permits >> 1));
             if (!call)
                 continue;
@@ -85,7 +97,7 @@ export class PoolDispatcher {
         if (this.#freePermits > 0)
             this.#condition.notify();
     };
-    /** Returns 53 bits. Two keys with one hash merely wait for each other. */
+    /** Returns a 53-bit hash of a record key. If two keys collide, their records merely wait for each other. */
     hash(key) {
         let [low, high] = [this.#seed, ~this.#seed];
         for (let i = 0; i < key.length; i++) {
@@ -96,17 +108,18 @@ export class PoolDispatcher {
         }
         return (high >>> 11) * 2 ** 32 + (low >>> 0);
     }
+    /** Claims partitions until the worker stops. It claims again when a permit is free, or when it has few busy partitions. */
     async #claimLoop() {
         const { stop } = this.job;
         const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
         const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
         while (!stop.aborted) {
-            const waitMs = this.#freePermits > 0 ? claimWaitMs : 0; // new work should rather go to a program that has a place for it
+            const waitMs = this.#freePermits > 0 ? claimWaitMs : 0; // new work should rather go to a program with a free permit
             const claimed = await this.claims.claim(claimRecords, waitMs, this.#freePermits);
             for (const grant of claimed)
                 this.#addPartition({ ...grant, atEnd: grant.atEnd || isProbablyWhole(grant, claimed) });
             this.startReadyCalls();
-            // Fast calls take all places for a moment. A claim in that moment would ask for too few partitions.
+            // Fast calls take all permits for a moment. A claim in that moment would ask for too few partitions.
             if (claimed.length > 1)
                 await this.#condition.waitUntil(() => stop.aborted || this.#freePermits === this.#permits, 1);
             await this.#condition.waitUntil(() => stop.aborted || this.#freePermits > 0 || (claimed.length > 0 && wantsMore()), claimEveryMs);
@@ -118,16 +131,16 @@ export class PoolDispatcher {
         const run = partition.run().catch(this.job.fail);
         this.#held.set(partition, run.then(() => void this.#held.delete(partition)));
     }
-    /** Tells whether a partition was claimed with others for a handler that has since turned too slow to get to it. */
+    /** Tells whether a partition was claimed together with others, and the handler has since become too slow to get to it. */
     #isSurplus({ lease, calls, window, unstartedSince = Infinity }, isBusy) {
-        // The next holder would count the attempts of a failing record from 1 again.
+        // A partition with a failing record is kept, because the next worker would count its attempts from 1 again.
         if (!lease.sharesMember || this.#freePermits > 0 || calls.size > 0 || window.failing > 0)
             return false;
         return isBusy || performance.now() > unstartedSince + busyMs;
     }
     /**
-     * Tells whether a partition that was claimed with others should be drained before its turn ends. That is so if it waits for a
-     * place, while the other waiting partitions have two records for each place.
+     * Tells whether a partition that was claimed together with others should be drained before its time slice ends. That is the
+     * case if it waits for a permit, while the other waiting partitions have at least two records for each permit.
      */
     #canSpare(partition, held) {
         const waitsForPermit = ({ active, window }) => this.#freePermits === 0 && active && window.canTake(false);
@@ -136,7 +149,7 @@ export class PoolDispatcher {
         const waiting = held.filter((other) => other !== partition && waitsForPermit(other));
         return waiting.reduce((records, { window }) => records + window.length, 0) >= 2 * this.#permits;
     }
-    /** Decides which partitions to give back. */
+    /** Runs periodically, and decides which partitions to release. */
     #review() {
         const now = performance.now();
         const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
@@ -159,7 +172,7 @@ export class PoolDispatcher {
             }
         }
         catch (error) {
-            this.job.fail(error); // from `onTrimmed`
+            this.job.fail(error); // the program's `onTrimmed` has thrown
         }
         this.startReadyCalls();
         this.#condition.notify();

@@ -1,4 +1,5 @@
-// A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
+// One leased partition of a concurrent worker. It reads ahead, calls the handler for the records that its window allows, and
+// retries those that fail.
 import { blamesProducer } from "../errors.js";
 import { decodeCopy, keyByteString } from "../record.js";
 import { onAbort, reasonOf } from "../runtime/abort.js";
@@ -9,9 +10,9 @@ import { countFailure, logStoredDeadLetter } from "./failures.js";
 import { indexOf, isTopicChange, PageCache, pageOf, pageRecords } from "./pages.js";
 import { parseRanges } from "./ranges.js";
 import { Window } from "./window.js";
-/** The time between two attempts while the window is braked. */
+/** The time between two attempts while the window is braked, which means that its circuit breaker is open. */
 const brakeMs = 1_000;
-/** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
+/** The pause after a page that was read only to find newer records. A page has up to 1 MiB, so this allows 16 MiB a second. */
 const waryMs = 64;
 /** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
 const nextReadDelayMs = 20;
@@ -20,28 +21,28 @@ export class PoolPartition {
     window;
     pages;
     calls = new Set();
-    /** When it was claimed, until its first call begins. */
+    /** When the partition was claimed. It is undefined once its first call has begun. */
     unstartedSince = performance.now();
     uncommitted = 0;
     committedAt = 0;
-    /** It starts nothing more, and is given back when its calls have ended. */
+    /** If true, the partition starts no more calls, and is released when its running calls have ended. */
     draining = false;
     #pool;
     #condition = new Condition();
-    /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
+    /** Aborted when the worker stops, the lease is lost, or the partition is released. */
     #leaving = new AbortController();
-    /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
+    /** The calls that are still running from earlier, lost leases of this partition, by their `id`. */
     #oldCalls = new Map();
-    /** The dead letters that are not stored yet. */
+    /** The number of dead letters that are not stored yet. */
     #pendingDeadLetters = 0;
-    /** The read that is under way, unless it waits for new records. */
+    /** The read in flight, unless that is a long poll. */
     #reading;
     #atEnd = false;
-    /** It was read to the end of a closed topic. */
+    /** True once the partition has been read to the end of a closed topic. */
     #closed = false;
     #lastStart = -Infinity;
     #brakeTimer = false;
-    /** Records that retention has deleted, and that have not been reported. */
+    /** The number of records that retention has deleted, and that have not been reported yet. */
     #trimmed = 0;
     constructor(pool, { lease, claim, atEnd }, oldCalls) {
         const { job, claims } = pool;
@@ -59,19 +60,19 @@ export class PoolPartition {
     get leaving() {
         return this.#leaving.signal.aborted;
     }
-    /** It has no open record, and none to read. */
+    /** True if the partition has no open record, and none to read. */
     get idle() {
         return this.#atEnd && this.window.length === 0;
     }
-    /** It has work, and goes on with it. */
+    /** True if the partition has work, and is neither being drained nor released. */
     get active() {
         return !this.idle && !this.draining && !this.leaving;
     }
-    /** All of its open records wait for others, and it looks for one that can start. */
+    /** True if all open records wait for others, and the partition is reading ahead to find one that can start. */
     get readsPastRun() {
         return this.#reading !== undefined && !this.window.canTake(true);
     }
-    /** Holds the partition until it is given back, and its calls have ended. */
+    /** Works on the partition until it is released, and its calls have ended. */
     async run() {
         const { job, claims, committer } = this.#pool;
         const { lease, calls } = this;
@@ -82,7 +83,7 @@ export class PoolPartition {
         await this.#condition.waitUntil(() => lease.lost !== undefined || (isQuiet() && isDone()));
         this.leave();
         unlisten();
-        await this.#condition.waitUntil(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+        await this.#condition.waitUntil(() => lease.lost !== undefined || isQuiet()); // a call may have started before this function resumed
         if (!lease.lost)
             await committer.commitAndWait(this);
         try {
@@ -99,7 +100,7 @@ export class PoolPartition {
             const taken = this.window.take(mayRetry);
             const id = taken.key ?? -1 - taken.offset;
             const oldCall = this.#oldCalls.get(id);
-            this.#condition.notify(); // it may have been the last that was ready
+            this.#condition.notify(); // the read loop may need to fetch more, if that was the last ready record
             if (!oldCall)
                 return this.#call(taken, id);
             this.window.postpone(taken.offset);
@@ -107,12 +108,12 @@ export class PoolPartition {
         }
         return undefined;
     }
-    /** Begins a drain, or calls it off. */
+    /** Begins or cancels a drain. */
     drain(draining) {
         this.draining = draining;
         this.#condition.notify();
     }
-    /** Starts nothing more, and gives the partition back when its calls have ended. */
+    /** Starts no more calls, and releases the partition when its running calls have ended. Unlike a drain, this cannot be cancelled. */
     leave() {
         this.#leaving.abort();
         this.#condition.notify();
@@ -154,11 +155,11 @@ export class PoolPartition {
         else {
             if (offset < this.pages.earliest)
                 this.#trimmed++;
-            this.#lastStart = -Infinity; // that was no attempt
+            this.#lastStart = -Infinity; // the handler was not called, so the next record need not wait for the circuit breaker
         }
         this.window.finish(offset, record !== undefined);
         if (this.uncommitted >= job.maxRecords / 2)
-            committer.commitNow(this); // before the bound holds up any record
+            committer.commitNow(this); // commit before `maxRecords` holds up any record
         else
             committer.commitSoon(this);
     }
@@ -166,7 +167,7 @@ export class PoolPartition {
         const { job, committer } = this.#pool;
         const { offset } = record;
         this.window.fail(offset);
-        this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
+        this.drain(false); // the next worker would count attempts from 1, so a slow failing call would never become a dead letter
         if (this.#reading && this.window.isHopeless(offset))
             await this.#reading; // only then is it known whether the window is full
         const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
@@ -175,18 +176,19 @@ export class PoolPartition {
             return this.#retryLater(offset, delayMs, error);
         const stored = this.#giveUp(failure, variants, delayMs);
         if (committer.isBehind)
-            await stored; // otherwise its place is free for another record meanwhile
+            await stored; // otherwise another record can use this permit meanwhile
     }
     #retryLater(offset, delayMs, error) {
         const isProducerError = blamesProducer(error);
         this.#after(delayMs, () => {
-            // A braked window starts all untried records, one a second, before any retry. With a backlog, a worker whose producer is
-            // fenced would keep its partitions for hours, because only a second attempt stops it.
+            // While the circuit breaker is open, all untried records go before any retry, at one a second. Only a second attempt stops
+            // a worker whose producer is fenced, so with a backlog it would keep its partitions for hours.
             if (isProducerError)
                 this.window.unbrake();
             this.#wake(offset);
         });
     }
+    /** Stores a record's dead letter. If that fails, the record is retried after `delayMs`. */
     async #giveUp(failure, variants, delayMs) {
         const { job, committer, startReadyCalls } = this.#pool;
         const { offset } = failure.record;
@@ -206,7 +208,7 @@ export class PoolPartition {
         this.window.wake(offset);
         this.#pool.startReadyCalls();
     }
-    /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
+    /** Reads ahead while the window has space and needs records. It needs them if none is ready, or if it is wary after a failure. */
     async #readLoop() {
         const { window, pages } = this;
         const { committer, startReadyCalls } = this.#pool;
@@ -220,7 +222,7 @@ export class PoolPartition {
             const [kept, { position }] = [pages.find(window.next), window];
             const fits = this.#add(kept ?? pages.keep(await this.#read()));
             if (window.position !== position && window.length === 0)
-                committer.commitSoon(this); // it has passed erased records
+                committer.commitSoon(this); // it has skipped erased records
             this.#condition.notify();
             startReadyCalls();
             const { length } = window;
@@ -255,6 +257,7 @@ export class PoolPartition {
         this.#closed = fits && closed;
         return fits;
     }
+    /** Tells whether the open circuit breaker delays the next attempt. If so, it sets a timer that tries again. */
     #waitsForBrake() {
         const waitMs = this.window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
         if (waitMs > 0 && !this.#brakeTimer) {
@@ -266,14 +269,15 @@ export class PoolPartition {
         }
         return waitMs > 0;
     }
-    /** Runs an action later, unless the partition is being left by then. */
+    /** Runs an action after a delay, unless the partition is being released by then. */
     #after(ms, action) {
         pause(ms, this.#leaving.signal).then(() => this.leaving || action());
     }
+    /** Stops all workers with an error, unless that error is expected. */
     #failWith(error) {
         if (this.leaving && error === reasonOf(this.#leaving.signal))
-            return; // a read that is no longer needed
+            return; // an aborted read that is no longer needed
         if (!isTopicChange(error))
-            this.#pool.job.fail(error); // a change has only ended the lease
+            this.#pool.job.fail(error); // a change of the topic only ends the lease
     }
 }

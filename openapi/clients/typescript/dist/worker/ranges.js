@@ -1,5 +1,5 @@
-// The offsets that are done ahead of a position.
-/** Reads a text such as "12-40,42". */
+// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
+/** Parses a text such as "12-40,42". */
 export function parseRanges(text = "") {
     return (text ? text.split(",") : []).map((range) => {
         const [first, last = first] = range.split("-");
@@ -7,7 +7,10 @@ export function parseRanges(text = "") {
     });
 }
 export const formatRanges = (ranges) => ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join();
-/** Returns the index of the first item for which `isReached` holds, as it must for all later ones; or else the length. */
+/**
+ * Returns the index of the first item for which `isReached` holds, or the length if there is none. This is a binary search, so
+ * `isReached` must also hold for all later items.
+ */
 export function search(items, isReached) {
     let [low, high] = [0, items.length];
     while (low < high) {
@@ -24,5 +27,5 @@ export function covers(ranges, first, last = first) {
     const range = ranges[search(ranges, ([, end]) => end >= last)];
     return range !== undefined && range[0] <= first;
 }
-/** Returns the ranges that are new or have grown. They stay whole, so they are never more than the server takes. */
+/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
 export const changedSince = (ranges, earlier = []) => ranges.filter(([first, last]) => !covers(earlier, first, last));

@@ -1,10 +1,11 @@
-// How a serial worker commits a round with its results, and finds the record to blame if the server refuses them.
+// Commits a serial worker's round together with its results. If the server refuses them, this finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal } from "../errors.js";
 import { blamedCommit, finishAll } from "./commit.js";
 import { splitForTransactions } from "./transaction_size.js";
 /**
- * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
- * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
+ * Commits a round with as few requests as the server's limits allow. If the server refuses the results of a single record, and
+ * there is a dead-letter topic, that counts as a failed attempt. Without that topic no retry could help, so the refusal is
+ * thrown.
  */
 export async function commitRound(job, commits, round) {
     const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
@@ -16,7 +17,7 @@ export async function commitRound(job, commits, round) {
             job.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
     }
 }
-/** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
+/** Commits several batches together. After a refusal, it leaves out the fenced batches, or else bisects to find the one to blame. */
 async function commitBatches(job, commits, all) {
     let batches = all;
     for (let refusals = 1; batches.length > 1; refusals++) {
@@ -32,7 +33,7 @@ async function commitBatches(job, commits, all) {
     if (batches[0])
         await commitBatch(job, commits, batches[0], [batches[0].results.length]);
 }
-/** Commits a turn in order, with `counts` records in each transaction. */
+/** Commits a batch in order. `counts` has the number of records for each transaction. */
 async function commitBatch(job, commits, batch, counts) {
     try {
         for (const count of counts)
@@ -48,14 +49,17 @@ async function commitBatch(job, commits, batch, counts) {
 }
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
 const blamesResultTopic = (error) => hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
-/** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
+/**
+ * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
+ * that record is then the batch's first.
+ */
 export async function commitInHalves(commits, batch, count) {
     if (batch.lease.lost)
         return;
     try {
         const failure = await commit(commits, [batch], count);
         if (failure)
-            batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still under way
+            batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still in flight
     }
     catch (error) {
         if (count <= 1)
@@ -65,18 +69,18 @@ export async function commitInHalves(commits, batch, count) {
         await commitInHalves(commits, batch, count - half);
     }
 }
-/** Returns the server's refusal, if any. */
+/** Commits batches with one request, and returns the server's refusal, if any. */
 async function commitTogether(commits, batches) {
     const failure = await commit(commits, batches, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
     if (isRefusal(failure))
         return failure;
-    // It may yet be stored, so smaller transactions could store the same results again.
+    // The outcome is unknown, so retrying with smaller transactions could store the same results twice.
     if (failure)
         for (const { lease } of batches)
             lease.markLost(failure);
     return undefined;
 }
-/** Commits up to `count` records of each turn. Returns the error of a transaction that a new claim would fix. */
+/** Commits up to `count` records of each batch. If the transaction fails in a way that a new claim would fix, it returns the error. */
 async function commit(commits, batches, count) {
     const partitionCommits = batches.map(({ lease, page, results }) => {
         const included = results.slice(0, count);

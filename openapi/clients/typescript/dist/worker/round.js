@@ -1,7 +1,10 @@
-// The handler calls that a serial worker makes between two commits.
+// A round consists of the handler calls that a serial worker makes between two commits.
 import { decodeCopy } from "../record.js";
 import { busyMs } from "./claim_policy.js";
-/** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
+/**
+ * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
+ * served.
+ */
 export const roundMs = 1_000;
 const roundChars = 256 << 10;
 /** How often a round checks whether its call has turned slow. A timer for each call would slow down a fast handler. */
@@ -12,7 +15,7 @@ export class Round {
     #inbox;
     #commitEarly;
     #end = performance.now() + roundMs;
-    /** The last is being handled. */
+    /** The batches of this round. The last one is being handled. */
     #batches = [];
     #records = 0;
     #chars = 0;
@@ -26,7 +29,7 @@ export class Round {
         this.#inbox = inbox;
         this.#commitEarly = commitEarly;
     }
-    /** Handles the pages that `next` returns. Returns the turns that have yet to be committed. */
+    /** Handles the batches that `next` returns, until the round ends. Returns those that have yet to be committed. */
     async run(next) {
         const watch = setInterval(() => this.#commitIfCallIsSlow(), watchMs);
         for (let batch = next(); batch; batch = this.#isOver() || this.#hadSlowCall ? undefined : next()) {
@@ -58,12 +61,12 @@ export class Round {
                 result = { error };
             }
             if (this.#earlyCommit)
-                await this.#earlyCommit; // it changes the turn
+                await this.#earlyCommit; // that commit changes the batch
             this.#endCall(batch, result);
         }
         if (hasRecords)
             this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
-        // A slow handler should not fetch records that it will not get to.
+        // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to.
         const managed = this.#records === recordsAfterPage ? this.#inbox.limit : Math.max(this.#records, 1);
         this.#inbox.limit = Math.min(maxRecords, 2 * managed);
     }
@@ -73,7 +76,7 @@ export class Round {
             this.#hadSlowCall = true;
         this.#callBoundary = now;
         if (batch.failure)
-            return; // the early commit was refused for an earlier record, so this one comes again after it
+            return; // the early commit was refused for an earlier record, so this one is handled again after it
         if (!Array.isArray(result)) {
             batch.failure = result;
             return;
@@ -83,7 +86,10 @@ export class Round {
         batch.results.push(result);
         this.#records++;
     }
-    /** Acts on the first slow call that it sees. If it acted on all, a handler that is always slow would commit after each call. */
+    /**
+     * Commits the finished calls early if the current call is slow. Within one batch, it does so only for the first slow call, or a
+     * handler that is always slow would commit after each call.
+     */
     #commitIfCallIsSlow() {
         const current = this.#batches.at(-1);
         if (!current || performance.now() - this.#callBoundary < busyMs)

@@ -1,14 +1,14 @@
-// Divides a worker's results among transactions beforehand. The server would refuse one that exceeds its limits, and a
-// refused transaction fails its health check.
+// Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
+// limits, and a refused transaction fails the server's health check.
 import { route } from "../record.js";
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 export const maxCommits = 1_000;
-/** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+/** The size limit for a transaction's results. It leaves space for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
-/** For a topic whose lookup has failed. The transaction reports the error. */
+/** The limits that are assumed for a topic whose lookup has failed. The transaction then reports the error. */
 const assumedLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
-/** No source is in two groups, so the groups can be committed in parallel. */
+/** Divides sources into groups that keep to the limits. No source is in two groups, so the groups can be committed in parallel. */
 export async function splitForTransactions(job, sources) {
     const records = [];
     for (const { results } of sources)
@@ -41,10 +41,13 @@ async function lookUpLimits({ topics, stop }, records) {
     }
     return limits;
 }
-/** Saves measuring each record in the usual case of small results for few partitions. */
+/**
+ * Tells whether records fit into one transaction, whichever partitions they go to. That saves measuring each record in the usual
+ * case of small results for few partitions.
+ */
 function fitsHoweverRouted(records, limits) {
     const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
-    const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // in UTF-8
+    const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // UTF-8 needs up to 3 bytes for each character
     const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
     return isSmall && Math.min(partitions, records.length) <= maxDestinations;
 }

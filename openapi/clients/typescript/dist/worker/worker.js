@@ -1,4 +1,4 @@
-// Workers: they call a handler for each record of a consumer, and commit what is done. This file starts them.
+// Starts the workers of `work` and `transform`. A worker calls a handler for each record of a consumer, and commits what is done.
 import { invalid } from "../errors.js";
 import { randomName } from "../json.js";
 import { fetchLimits } from "../limits.js";
@@ -15,7 +15,7 @@ import { PageLimits } from "./page_limits.js";
 import { PoolDispatcher } from "./pool.js";
 import { SerialDispatcher } from "./serial.js";
 const maxConcurrency = 256;
-/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
+/** Runs workers until they are stopped, have finished a closed topic, or fail permanently. */
 export async function runWorkers(target, handle, options) {
     const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
     const [topic, consumer] = [nameOf("topic", target.topic), nameOf("consumer", target.consumer)];
@@ -83,7 +83,7 @@ function checkConcurrency(concurrency, workers, transforms) {
     if (workers > 1)
         throw invalid("concurrency cannot be combined with several workers; it already covers all partitions");
 }
-/** Asks the server what the workers have to know before their first claim. */
+/** Fetches the server's capabilities and checks the dead-letter topic, before the workers' first claim. */
 async function prepare(job, transforms) {
     const { server, claim, stop } = job;
     const { concurrency = 1, deadLetterTopic } = job.options;
@@ -93,8 +93,8 @@ async function prepare(job, transforms) {
         const limits = await fetchLimits(server, Infinity, stop);
         if (concurrency > 1)
             limits.require("done", "concurrency", "0.7");
-        // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
-        // Every server that releases by generation accepts it.
+        // A gateway cannot close topics, but needs this field too: only with it does it split up a crashed worker's partitions. Every
+        // server that releases by generation accepts the field.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
         job.onGateway = limits.isGateway;
@@ -113,7 +113,7 @@ async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 }
     if (workers <= 1)
         return;
     const request = { member: "partitions", deadline: Infinity, signal: stop };
-    const described = await server.call("GET", path("topics", topic), request).catch(() => { }); // the claim says what is wrong
+    const described = await server.call("GET", path("topics", topic), request).catch(() => { }); // the claim reports any error
     if (!described || workers <= described.partitions)
         return;
     const { partitions } = described;

@@ -1,21 +1,22 @@
-// The records that `send` has taken and that have no outcome yet: how much they hold, and who waits for them.
+// The send buffer tracks the records that `send` has accepted until each is stored or has failed. It bounds their memory, and
+// lets `flush` wait for them.
 import { hasCode, invalid, OncelogError } from "../errors.js";
 import type { Ack, Outgoing } from "../record.js";
 import { onExit } from "../runtime/process.js";
 import type { Server } from "../server.js";
 
-/** A record without an outcome. */
+/** A record that `send` has accepted, with the promise that its caller has got. */
 export interface PendingRecord {
   record: Outgoing;
   deadline: number;
-  /** How many records were taken before it. */
+  /** How many records the buffer had accepted before this one. */
   number: number;
   result: Promise<Ack>;
   resolve: (ack: Ack) => void;
   reject: (error: unknown) => void;
 }
 
-/** Somebody who waits for the records before a number, of one topic or of all. */
+/** A flush that waits for the records whose `number` is below `before`, in one topic or in all. */
 interface FlushWaiter {
   topic: string | undefined;
   before: number;
@@ -24,10 +25,13 @@ interface FlushWaiter {
   end: () => void;
 }
 
-/** About what a record holds besides its text, so that tiny records are bounded too. */
+/** The approximate memory that a record needs besides its JSON. Counting it bounds the number of tiny records too. */
 const overheadBytes = 256;
 
-/** A full backlog that has not moved for so many ticks is stalled. A program that blocks the event loop causes only one. */
+/**
+ * A full buffer counts as stalled if no record has completed for this many timer ticks. Ticks are counted instead of time,
+ * because a program that blocks the event loop for long causes only one tick.
+ */
 const stallTicks = 10;
 const tickMs = 100;
 
@@ -36,14 +40,14 @@ const sizeOf = (record: Outgoing) => record.json.length + overheadBytes;
 export class SendBuffer {
   readonly #server: Server;
   readonly #maxBytes: number;
-  /** The number of records, by topic. */
+  /** The number of pending records, by topic. */
   readonly #counts = new Map<string, number>();
   readonly #waiters = new Set<FlushWaiter>();
   #bytes = 0;
   #accepted = 0;
   /** The first error since the last flush. */
   #unreported: { error: unknown } | undefined;
-  /** The first error of each topic since it was last settled. */
+  /** The first error of each topic since the last `flushTopic` for it. */
   readonly #firstErrors = new Map<string, unknown>();
   #ticker: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
@@ -56,8 +60,8 @@ export class SendBuffer {
   }
 
   /**
-   * Takes a record, or throws "blocked". Nothing can make a caller wait here, and a program may well send a million
-   * records before it awaits the first. So the bound holds only while the server takes none.
+   * Accepts a record, or throws "blocked". `send` cannot block its caller, and a correct program may send a million records
+   * before it awaits the first. The size limit is therefore enforced only while the server is not accepting records.
    */
   add(record: Outgoing): PendingRecord {
     const bytes = this.#bytes + sizeOf(record);
@@ -84,13 +88,13 @@ export class SendBuffer {
     for (const waiter of this.#waiters) {
       if (!covers(waiter, pending)) continue;
       waiter.errors.push(error);
-      // A flush throws the error. Otherwise it would end the program as an unhandled rejection, although it is caught.
+      // The flush throws this error to the program. The record's own promise must not also end it with an unhandled rejection.
       if (waiter.topic === undefined) pending.result.catch(() => {});
     }
     this.#remove(pending);
   }
 
-  /** Removes and rejects the records whose deadline is before a time. The queue must have the oldest record first. */
+  /** Removes and rejects the records whose deadline is before `time`. The queue must have the oldest record first. */
   rejectOverdue(queue: PendingRecord[], time: number, error: unknown): PendingRecord[] {
     const firstInTime = queue.findIndex(({ deadline }) => deadline >= time);
     const overdue = queue.splice(0, firstInTime < 0 ? queue.length : firstInTime);
@@ -98,14 +102,17 @@ export class SendBuffer {
     return overdue;
   }
 
-  /** Notes an error for the next flush, and for whoever closes the topic. */
+  /** Remembers an error for the next `flush`, and for the next `flushTopic` of its topic. */
   noteError(topic: string, error: unknown): void {
     this.#unreported ??= { error };
     if (hasCode(error, "topic-closed")) this.#firstErrors.delete(topic);
     else if (!this.#firstErrors.has(topic)) this.#firstErrors.set(topic, error);
   }
 
-  /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
+  /**
+   * Waits for the records that were sent to a topic so far, and returns their errors. If any of the topic's records has failed
+   * since the last call, the earliest such error comes first.
+   */
   async flushTopic(topic: string): Promise<unknown[]> {
     const errors = await this.#waitForRecords(topic);
     if (this.#firstErrors.has(topic)) errors.unshift(this.#firstErrors.get(topic));
@@ -126,7 +133,7 @@ export class SendBuffer {
   /** Waits for all records that were sent so far. Throws the first error since the last flush. */
   async flush(): Promise<void> {
     const errors = await this.#waitForRecords();
-    if (this.#unreported) errors.unshift(this.#unreported.error); // a flush at the same time may have taken it
+    if (this.#unreported) errors.unshift(this.#unreported.error); // a concurrent flush may have cleared it
     this.#unreported = undefined;
     if (errors.length > 0) throw errors[0];
   }
@@ -149,7 +156,7 @@ export class SendBuffer {
     }
   }
 
-  /** Throws if the server fails requests, or has been silent since the backlog became full. */
+  /** Throws "blocked" if requests are failing, or if no record has completed for a while since the buffer became full. */
   #checkProgress(): void {
     this.#ticker ??= setInterval(() => this.#ticks++, tickMs);
     if (!this.#server.failing && this.#ticks < stallTicks) return;

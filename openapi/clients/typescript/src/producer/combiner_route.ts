@@ -1,8 +1,8 @@
-// Knows whether POST /appends can be used at the moment.
+// Tracks whether POST /appends can be used at the moment.
 //
-// A proxy may refuse the route although the server offers it. Its response does not prove that nothing was stored, so the
-// batches could no longer be renumbered, as they must be after their topic was recreated. Records therefore take the route
-// only after a probe, which is a request without any, has reached the server.
+// A proxy may refuse the route although the server offers it. The proxy's response does not prove that nothing was stored, so the
+// batches could no longer get new sequence numbers, which they need after their topic was recreated. Records therefore use the
+// route only after a probe, which is a request without records, has reached the server.
 import { hasCode, OncelogError } from "../errors.js";
 import type { Server } from "../server.js";
 
@@ -16,7 +16,7 @@ const idleCheckMs = 1_000;
 export class AppendsRoute {
   readonly #server: Server;
   readonly #isIdle: () => boolean;
-  /** The server has answered a probe, and every request since. */
+  /** True if the server itself has responded to a probe, and to every combined request since. */
   #isReachable = false;
   #isProbing = false;
   #pausedUntil = 0;

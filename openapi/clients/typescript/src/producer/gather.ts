@@ -1,11 +1,15 @@
-// Collecting what a program does in one turn of the event loop.
+// Waits briefly, so that the records which a program sends in one iteration of the event loop can share a request.
 
-/** How many promises may lie between a record's outcome and its caller's next record, if that is to join the same request. */
+/**
+ * How many microtasks `gather` waits for the next addition. A caller whose record was just acknowledged may pass through several
+ * promises before it sends its next one.
+ */
 const gatherTicks = 16;
 
 /**
- * Waits while callers keep adding to a collection in this turn of the event loop, or until its `size` is `enough`. Otherwise
- * the first addition would be sent alone. It uses no timer, which would add a delay, and never fires under a test's fake timers.
+ * Waits while callers keep adding to a collection in this iteration of the event loop, or until its `size` is `enough`. Otherwise
+ * the first addition would be sent alone. It uses no timer, because that would add a delay, and would never fire under a test's
+ * fake timers.
  */
 export async function gather(size: () => number, enough: number): Promise<void> {
   for (let quiet = 0; quiet < gatherTicks && size() < enough; ) {

@@ -1,12 +1,12 @@
 // The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
 //
-// A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call borrows an id
-// from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
-// gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
+// A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call reserves an id from a
+// small pool, and sends its record with the id's next epoch and sequence 0. The record thus depends on no earlier call. If the
+// call gives up and its request arrives late, the server either stores it, or has already seen a higher epoch and refuses it.
 //
-// The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
-// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
-// partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
+// The server tracks epochs for each partition, so an id can serve one call at a time in every partition. While calls wait for an
+// id, the pool grows by one id at a time. A call that has waited for a second falls back to a random key in three cases: no
+// append to its partition has succeeded in that time, the pool can get no more ids, or the call's deadline is near.
 import { hasAnyCode, hasCode, isRefusal, OncelogError } from "../errors.js";
 import type { Attempt, FenceHeader, Schemas, Server } from "../server.js";
 import { newIdCodes, type ProducerIds, RestoreDetector } from "./producer_id.js";
@@ -16,7 +16,7 @@ const usualMaxIds = 8;
 const maxIds = 64;
 /** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
-/** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
+/** The fraction of its time limit for which a call may wait for an id. It needs the rest for its own request and retries. */
 const maxWaitFraction = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
@@ -37,17 +37,20 @@ interface ReservedId {
   epoch: number;
 }
 
-/** Ends a call's wait. Without a loan, the call uses a random key. */
+/** Ends a call's wait. If the call gets no id, it uses a random key. */
 type Waiter = (reserved?: ReservedId) => void;
 
 /** The calls that wait for an id in one partition. */
 interface Queue {
-  /** Oldest first, each with the time at which it began. */
+  /** The waiting calls, oldest first, each with the time at which it began to wait. */
   waiters: Map<Waiter, number>;
   lastSuccess: number;
 }
 
-/** Tells whether a quota recovers in a second, as that of requests does. Random keys would not avoid that quota. */
+/**
+ * Tells whether an attempt has hit a quota that recovers within a second, such as the quota on requests. Random keys would not
+ * avoid that quota.
+ */
 function isBriefThrottling(attempt: Attempt<unknown>): boolean {
   return "error" in attempt && hasCode(attempt.error, "rate-limited") && attempt.retryAfterMs === 1_000;
 }
@@ -56,7 +59,7 @@ export class IdPool {
   readonly #server: Server;
   readonly #sendIds: ProducerIds;
   readonly #ids = new Set<PooledId>();
-  /** By the URL of the partition, only while calls wait in it. */
+  /** The queues by the URL of their partition. A queue exists only while calls wait in it. */
   readonly #waiting = new Map<string, Queue>();
   readonly #restores = new RestoreDetector();
   #sizeLimit = usualMaxIds;
@@ -77,7 +80,7 @@ export class IdPool {
    */
   async append(url: string, record: string, deadline: number, fence: FenceHeader | undefined): Promise<Schemas["AppendResponse"] | undefined> {
     if (this.#restores.check()) this.#ids.clear();
-    this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
+    this.#sendIds.checkForRestore(); // or a program that only appends would look idle, and lose the id for `send`
 
     const reserved = this.#reserve(url) ?? (await this.#waitForId(url, deadline));
     if (!reserved) return undefined;
@@ -89,7 +92,7 @@ export class IdPool {
       return ack;
     } catch (error) {
       if (!hasAnyCode(error, newIdCodes)) throw error;
-      this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
+      this.#ids.clear(); // whatever made this id unusable, such as a rollback or a copy of the program, affects the others too
       if (!isRefusal(error)) throw error;
       return undefined;
     } finally {
@@ -124,7 +127,8 @@ export class IdPool {
       };
       const extendOrEndWait = (): void => {
         const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
-        // A pool that stays too small may never catch up, so each call would wait longer than the one before.
+        // The call keeps waiting only while the pool can grow. A pool that stays too small may never catch up, so each call would
+        // wait longer than the one before.
         if (remainingMs > 0 && this.#growthFailure === undefined) {
           timer = setTimeout(extendOrEndWait, remainingMs);
           return;
@@ -188,12 +192,15 @@ export class IdPool {
     const issued = await this.#server.call("POST", "/producers", request, first);
     this.#growthFailure = undefined;
 
-    // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
+    // Unlike `append`, `send` cannot work without an id. So it gets the second id, before the pool can use up the quota on ids.
     if (this.#ids.size > 0 && this.#sendIds.offer(issued)) return;
     this.#ids.add({ pid: issued.pid, nextEpoch: issued.epoch, busyIn: new Set() });
   }
 
-  /** No call fails with the error of a request for an id, because a quota or a proxy that refuses ids may still allow appends. */
+  /**
+   * Stops asking for ids for a while. No call fails with this error, because a quota or a proxy that refuses ids may still allow
+   * appends.
+   */
   #pauseGrowth(error: unknown): void {
     const isRefused = error instanceof OncelogError && (error.code === "rate-limited" || (error.status !== 0 && !error.retryable));
     this.#growthPausedUntil = performance.now() + (isRefused ? pauseAfterRefusalMs : pauseAfterFailureMs);

@@ -1,10 +1,10 @@
 // Notices that the server has lost acknowledged records, as it does when its disk is rolled back.
 //
-// A producer without a name then goes on under a new id, so without a warning the program would never find out.
+// A producer without a name then continues under a new id, so without a warning the program would never find out.
 import type { OncelogError } from "../errors.js";
 import type { ProducerId } from "./producer_id.js";
 
-/** All lanes with the same producer id share its claim. */
+/** The producer ids that have had their warning. The request that claimed an id stands for it, because all its senders share that. */
 const reportedClaims = new WeakSet<ProducerId["claim"]>();
 
 /** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */

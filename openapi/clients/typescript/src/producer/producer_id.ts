@@ -1,4 +1,4 @@
-// The producer ids under which a client numbers its records.
+// The producer ids under which a client sends its batches: how it gets them, and when it must replace them.
 import { path, type Schemas, type Server } from "../server.js";
 import { SharedRequest } from "../transport/deadline.js";
 
@@ -14,23 +14,26 @@ export const initialPosition: Place = { nextSeq: 0, lastOffset: null };
 
 /** These refusals mean that a copy of the program has used the producer id. */
 export const collisionCodes = ["sequence-reused", "sequence-overlap", "producer-fenced"];
-/** After these refusals, a producer without a name can go on under a new id. */
+/** After these refusals, a producer without a name can continue under a new id. */
 export const newIdCodes = [...collisionCodes, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
 
-/** What a lane sends its batches under. */
+/** The producer id and epoch of a partition's batches. */
 export interface ProducerId {
   pid: number;
   epoch: number;
   /** The request that has returned the id. */
   claim: SharedRequest<Claim>;
-  /** How often the program may have been copied before that request. */
+  /** How many possible copies of the program had been noted before that request. A later one makes this id unusable. */
   copies: number;
 }
 
 type PartitionPosition = Place & { topic: string; partition: number; epoch: number };
 type Claim = Schemas["ProducerID"] & { partitions?: PartitionPosition[] };
 
-/** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
+/**
+ * The program may have been restored from a snapshot if it was idle for `longIdleMs`, or if its wall clock and its monotonic
+ * clock have drifted apart by `clockJumpMs`.
+ */
 const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
 
@@ -47,9 +50,10 @@ export class RestoreDetector {
   }
 }
 
+/** Provides the producer id that a client's partition senders start with. */
 export class ProducerIds {
   readonly name: string | undefined;
-  /** A lane or a topic has gone, so the places from the claim may be out of date. */
+  /** True once a sender or a topic has been dropped. The positions that the claim has returned may then be out of date. */
   positionsAreStale = false;
   /** The id and epoch that the claim of the name has returned; undefined until then. */
   namedId: Schemas["ProducerID"] | undefined;
@@ -63,26 +67,26 @@ export class ProducerIds {
     this.name = name;
   }
 
-  /** Returns the id that lanes begin with. */
+  /** Returns the id for a sender that has none. It requests one from the server if necessary. */
   async current(deadline = this.#server.deadline()): Promise<ProducerId> {
     const [claim, copies] = [this.#startClaim(), this.#copies];
     const { pid, epoch } = await claim.wait(deadline);
     return { pid, epoch, claim, copies };
   }
 
-  /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
+  /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
   offer(id: Schemas["ProducerID"]): boolean {
     if (this.#claim || this.name !== undefined) return false;
     this.#claim = new SharedRequest<Claim>(() => Promise.resolve(id));
     return true;
   }
 
-  /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+  /** Claims the name, unless that has been done, and returns its position in each partition at the time of the claim. */
   async claimedPositions(): Promise<PartitionPosition[]> {
     return (await this.#startClaim().wait(this.#server.deadline())).partitions ?? [];
   }
 
-  /** Returns where the sequence of a new lane begins. */
+  /** Returns where the sequence of a new sender begins. */
   async startPosition(topic: string, partition: number, deadline = this.#server.deadline()): Promise<Place> {
     if (this.name === undefined) return initialPosition;
     let producer = await this.#startClaim().wait(deadline);
@@ -94,17 +98,19 @@ export class ProducerIds {
   }
 
   /**
-   * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
-   * take a record that equals the lane's first one for a retry, and would not store it.
+   * Makes sure that `current` never again returns an id that a sender has discarded. If the sender got it back, its sequence
+   * would restart at 0. The server would then mistake a record that equals the sender's first one for a retry, and not store it.
    */
   discard({ claim }: ProducerId): void {
     if (this.#claim === claim) this.#claim = undefined;
   }
 
   /**
-   * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
-   * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
-   * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+   * Tells whether a new batch may be sent under an id.
+   *
+   * Programs that are restored from one snapshot have the same id, so the server would mistake one's record for a retry of the
+   * other's equal record. The response "duplicate" cannot reveal that, because a proxy that repeats a request causes it too. So
+   * after a possible restore, every sender gets a new id before it sends.
    */
   isOwn(producerId: ProducerId | undefined): boolean {
     this.checkForRestore();
@@ -115,17 +121,18 @@ export class ProducerIds {
     if (this.#restores.check()) this.noteCopy();
   }
 
-  /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+  /** Notes that a copy of the program may have every id that was claimed so far. No sender may use those ids from now on. */
   noteCopy(): void {
     if (this.name !== undefined) return; // a name has only one id
     this.#copies++;
     this.#claim = undefined;
   }
 
+  /** Returns the request for the current id, and starts one if there is none. For a named producer, that claims the name. */
   #startClaim(): SharedRequest<Claim> {
     if (!this.#claim) {
       const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", path("producers", this.name)];
-      // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
+      // With "random-id", a server that starts on an empty disk does not issue ids again that running programs still use.
       const request = { member: "pid", prefer: "random-id" };
       this.#claim = new SharedRequest((deadline) => this.#server.call<Claim>(method, url, { ...request, deadline }));
       this.#claim.result.then(

@@ -1,8 +1,8 @@
-// Lets a named producer be given its whole input again, and store only what earlier runs have not.
+// Implements `resume`: each run of a named producer sends its whole input, and only what earlier runs have not stored is stored.
 //
-// In each partition, the first records of the input are skipped, as many as the server has stored under the name. All
-// records go into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with
-// its own at the last skipped record, so nothing is sent to a partition whose input has changed.
+// In each partition, the first records of the input are skipped, as many as the server has stored under the name. All records go
+// into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with its own at the last
+// skipped record, so nothing is sent to a partition whose input has changed.
 import { hasAnyCode, OncelogError } from "../errors.js";
 import { type Ack, type Outgoing, partitionOf } from "../record.js";
 import { onExit } from "../runtime/process.js";
@@ -11,7 +11,7 @@ import type { TopicMetadata } from "../topics.js";
 import { addToChecksum, type Bookmark, formatBookmark, parseBookmark, type Routing } from "./bookmark.js";
 import type { ProducerIds } from "./producer_id.js";
 
-/** How far the input has come in one partition. */
+/** The progress of the input in one partition. */
 interface ResumedPartition {
   topic: string;
   number: number;
@@ -19,8 +19,9 @@ interface ResumedPartition {
   stored: number;
   /** The bookmark of earlier runs, if this client can read it. */
   bookmark?: Bookmark | undefined;
-  /** Of the last stored batch, which identifies the run that stored it. */
+  /** The epoch of the last stored batch, which identifies the run that stored it. */
   epoch?: number;
+  /** Why the stored records cannot be compared with the input, as the end of an error message. */
   whyUncheckable?: string | undefined;
   /** The number of records that this run has been given, and their checksum. */
   seen: number;
@@ -34,7 +35,7 @@ interface ResumedTopic {
   partitions: Map<number, ResumedPartition>;
   /** A partition whose records show that earlier runs may have routed keys differently. */
   unexplained: ResumedPartition | undefined;
-  /** The records are to be checked, but those of this partition cannot be. */
+  /** A partition whose stored records cannot be compared with the input, although the program has asked for that check. */
   uncheckable: ResumedPartition | undefined;
   hasWarned: boolean;
 }
@@ -48,7 +49,7 @@ export class RecordSkipper {
   readonly #ids: ProducerIds;
   readonly #name: string;
   readonly #checked: boolean;
-  /** By topic, including those of earlier runs only. */
+  /** The partitions by topic and number. This includes topics that only earlier runs have sent to. */
   readonly #partitions = new Map<string, Map<number, ResumedPartition>>();
   readonly #topics = new Map<string, ResumedTopic>();
   #loading: Promise<void> | undefined;
@@ -65,13 +66,13 @@ export class RecordSkipper {
     this.#checked = checked;
   }
 
-  /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
+  /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
   load(): Promise<void> {
     this.#loading ??= this.#load();
     return this.#loading;
   }
 
-  /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
+  /** Returns the metadata that a topic had at this run's first record for it, or undefined before that record. */
   peek(topic: string): TopicMetadata | undefined {
     return this.#topics.get(topic)?.metadata;
   }
@@ -83,8 +84,8 @@ export class RecordSkipper {
   }
 
   /**
-   * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
-   * returns undefined. Any other record must not be sent, and gets its outcome.
+   * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
+   * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
    */
   accept(record: Outgoing, metadata: TopicMetadata): Ack | OncelogError | undefined {
     if (this.#mismatch) return this.#mismatch;
@@ -119,8 +120,9 @@ export class RecordSkipper {
   }
 
   /**
-   * Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need. That happens if somebody
-   * creates the topic with fewer partitions than the client expected the server to create. Rerouting the keys would store records twice.
+   * Adds advice to the server's refusal of a batch, if the topic lacks a partition that the producer's keys need. That happens if
+   * another program creates the topic with fewer partitions than this client expected the server to create. The client cannot
+   * reroute the keys instead, because that would store records twice.
    */
   explain(topic: string, partition: number, error: unknown): unknown {
     const needed = this.#topics.get(topic)?.routing.hashOver ?? 0;
@@ -140,7 +142,7 @@ export class RecordSkipper {
     if (topic === undefined) this.#warnOfUnreachedPartitions();
   }
 
-  /** Call it when the program has been told how its import has ended. */
+  /** Cancels the warning about an incomplete input at exit. Call it once the program has been told how its import has ended. */
   cancelExitWarning(): void {
     this.#stopListening();
   }
@@ -151,10 +153,14 @@ export class RecordSkipper {
   }
 
   /**
-   * Returns an error if the input has ended too early. That is so if it was empty, if it stopped within a partition's stored
-   * records, which were therefore skipped without a comparison, or if it had nothing new and only a part of what one earlier run
-   * has stored. Any other partition that it has not reached is no error. Those records may come from one mistaken run under the
-   * same name, which must not make the import fail forever.
+   * Returns an error if the input has ended too early, which means one of these:
+   *
+   * - It was empty.
+   * - It stopped within a partition's stored records, which were therefore skipped without a comparison.
+   * - It had nothing new, and only a part of what one earlier run has stored.
+   *
+   * Any other partition that the input has not reached is no error. Its records may come from one mistaken run under the same
+   * name, which must not make the import fail forever.
    */
   #shortInput(topic?: string): OncelogError | undefined {
     const partitions = this.#allPartitions(topic);
@@ -176,7 +182,10 @@ export class RecordSkipper {
     console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
   }
 
-  /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
+  /**
+   * Each request here gets a new deadline. If a pause of the program had used up the records' deadlines, one lost response would
+   * otherwise end the import.
+   */
   async #load(): Promise<void> {
     // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
     const states = await this.#ids.claimedPositions();
@@ -223,14 +232,15 @@ export class RecordSkipper {
     return partition;
   }
 
-  /** Fixes a topic's routing for the rest of the run. */
+  /** Chooses a topic's routing, which then holds for the rest of the run. */
   #openTopic(name: string, metadata: TopicMetadata): ResumedTopic {
     const partitions = this.#partitionsOf(name);
     const earlier = [...partitions.values()];
     const routing = this.#chooseRouting(earlier, metadata);
     const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
 
-    // A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
+    // A bookmark with the default routing does not prove how earlier keys were routed, because a run that had to assume that
+    // routing writes such a bookmark too.
     const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
     const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
 

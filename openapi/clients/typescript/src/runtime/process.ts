@@ -1,4 +1,4 @@
-// Ctrl-C and the end of the program, where there is a process as in Node.js.
+// Handles Ctrl-C and the program's exit, in runtimes that have a process, such as Node.js.
 
 type Event = "SIGINT" | "exit";
 
@@ -12,23 +12,23 @@ interface Process {
 }
 
 const found = (globalThis as { process?: Partial<Process> }).process;
-const node = found?.pid && found.listenerCount ? (found as Process) : undefined; // bundlers define a stand-in
+const node = found?.pid && found.listenerCount ? (found as Process) : undefined; // bundlers define a dummy `process`
 
-/** It is a program of its own, and no page or function with only a few connections. */
+/** True in a standalone program. False in a web page or an edge function, which may open only a few connections. */
 export const isProcess = node !== undefined;
 
 /**
- * The terminal sends Ctrl-C to the program, and npm or another parent may pass it on too. Taken for a second Ctrl-C, that
- * echo would end a worker in the middle of its record.
+ * For how long a repeated SIGINT is ignored. The terminal sends Ctrl-C to the program, and npm or another parent may forward it
+ * too. If that copy counted as a second Ctrl-C, it would end a worker in the middle of its record.
  */
 const repeatedSignalMs = 500;
 
-/** How long a program may go on after its workers have stopped at Ctrl-C. */
+/** How long a program may keep running after Ctrl-C has stopped its workers. */
 const graceMs = 1_000;
 
 /** The functions that stop the running workers. */
 const workers = new Set<() => void>();
-/** A Ctrl-C would have ended the program if no worker had listened, and has not been sent again yet. */
+/** True if only the workers' listener has kept a Ctrl-C from ending the program, and the signal has not been raised again yet. */
 let hasSwallowedInterrupt = false;
 
 /** Like setTimeout, but it does not keep the program running. */
@@ -39,7 +39,8 @@ function later(ms: number, action: () => void): void {
 function onInterrupt(): void {
   if (!node) return;
   hasSwallowedInterrupt = node.listenerCount("SIGINT") === 1;
-  // A program with a listener of its own may remove that, and raise the signal again in order to end. That is no echo.
+  // A program with its own listener may remove that, and raise the signal again in order to exit. That signal must not be
+  // ignored.
   if (hasSwallowedInterrupt) {
     const ignoreRepeat = () => {};
     node.on("SIGINT", ignoreRepeat);
@@ -59,9 +60,9 @@ function interruptAgain(): void {
  * listener of its own, and still runs a second after its last worker, the signal is sent again.
  */
 export async function untilInterrupt(work: () => Promise<void>, stop: () => void): Promise<void> {
-  // The program is about to end. If a new worker began and listened, a loop around it would survive every Ctrl-C.
+  // The program is about to end. If a new worker started and listened, a loop that restarts workers would survive every Ctrl-C.
   if (hasSwallowedInterrupt) return new Promise((resolve) => setTimeout(resolve, graceMs));
-  // It has to be the first listener, because one that was added with `once` can no longer be counted after it has run.
+  // Ours must be the first listener, because a listener that was added with `once` can no longer be counted after it has run.
   if (workers.size === 0) node?.prependListener("SIGINT", onInterrupt);
   workers.add(stop);
   try {
@@ -79,7 +80,7 @@ function runExitListeners(): void {
   for (const listener of exitListeners) listener();
 }
 
-/** Calls `listener` if the program ends before the returned function is called. It cannot wait for anything then. */
+/** Calls `listener` when the program exits, unless the returned function is called first. The listener must be synchronous. */
 export function onExit(listener: () => void): () => void {
   if (exitListeners.size === 0) node?.on("exit", runExitListeners); // only one, because more than ten cause a warning
   exitListeners.add(listener);

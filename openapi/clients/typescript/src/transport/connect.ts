@@ -1,4 +1,4 @@
-// The address and the credentials of a server.
+// Parses the server's address and the client's credentials.
 
 /** Returns the URL without its password, so that errors can show it, and the value of the header Authorization. */
 export function connect(address: string, token: string | Uint8Array = ""): { base: string; authorization: string } {
@@ -11,12 +11,12 @@ export function connect(address: string, token: string | Uint8Array = ""): { bas
   return { base: url.href.replace(/\/$/, ""), authorization: bearer ? `Bearer ${bearer}` : basic };
 }
 
-/** The start of an address without a scheme that can only be a host: it has a dot, a port or a login, or is localhost. */
+/** Matches an address without a scheme whose first part can only be a host: it has a dot, a port or a login, or is localhost. */
 const plainlyHost = /^(localhost(\/|$)|[^/\\.?#][^/\\?#]*[.:@])/i;
 
 /**
- * An address without a scheme begins with a host, as in "127.0.0.1:8080". But "/log" is a path, and so is "api/log" in a
- * page. Taken for a host, a path would send the token to whoever has that name.
+ * Parses the server's address. An address without a scheme usually begins with a host, as in "127.0.0.1:8080". But "/log" is a
+ * path, and in a web page so is "api/log". If a path were mistaken for a host, the token would go to the owner of that name.
  */
 function locate(address: string): URL {
   const bare = typeof address === "string" ? unquote(address).replace(/[\t\r\n]/g, "") : "";
@@ -25,9 +25,9 @@ function locate(address: string): URL {
   const relative = !hasScheme && bare !== "" && (page ? !plainlyHost.test(bare) : /^(?!\/\/[^/\\])[/\\.]/.test(bare));
   if (relative && !page) throw new TypeError('the server\'s URL is only a path; outside a page it needs a host, as in "http://127.0.0.1:8080"');
   try {
-    // The parser would skip an empty host, or take the scheme for one.
+    // Refuse a malformed "http:" prefix. The URL parser would skip an empty host, or mistake the scheme for the host.
     if (!/^https?:(?!\d|\/\/[^/\\])/i.test(bare)) return relative ? new URL(bare, page) : new URL(hasScheme ? bare : `http://${bare}`);
-  } catch {} // the error of URL would show the password
+  } catch {} // the parser's own error would show the password
   throw new TypeError("the server's URL is not valid");
 }
 
@@ -35,18 +35,18 @@ function locate(address: string): URL {
 export function readToken(token: string | Uint8Array): string {
   const text = unwrap((typeof token === "string" ? token : decodeFile(token)).trim()); // trim also removes a byte order mark
   if (text.includes("\0")) throw new TypeError("the token seems to be from a UTF-16 file; pass the file's bytes instead of its text");
-  // fetch would put it into its error.
+  // fetch would refuse such a token too, but its error would show the token.
   if (/[^!-~]/.test(text)) {
     const advice = "if you pass a .env file, the file must set only one token";
     throw new TypeError(`the token contains a space, a line break or a character that is not ASCII; ${advice}`);
   }
   if (text === "" && typeof token !== "string") console.warn("oncelog: the token file is empty");
-  // A proxy's token may really look like that.
+  // This is only a warning, because a proxy's token may really look like that.
   if (looksCopied.test(text)) console.warn("oncelog: the token begins with a quote, # or NAME=; these characters are sent as part of the token");
   return text;
 }
 
-/** A line of a .env file, or its value alone, with a token that the server has made or a JWT. */
+/** Matches a line of a .env file, or its value alone, that has a JWT or a token that the server has issued. */
 const envLine = /^(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+)\s*\1(?:\s+#.*)?$/;
 const looksCopied = /^(["'#]|[A-Z_][A-Z0-9_]*=[^=])/;
 
@@ -54,13 +54,13 @@ const looksCopied = /^(["'#]|[A-Z_][A-Z0-9_]*=[^=])/;
 function unwrap(text: string): string {
   const [line = "", ...more] = text.split(/\s*[\r\n]\s*/).filter((each) => !each.startsWith("#"));
   const token = more.length === 0 ? envLine.exec(line)?.[2] : undefined;
-  return token ?? (unquote(text) === "" ? "" : text); // "" is a variable that is not set
+  return token ?? (unquote(text) === "" ? "" : text); // a pair of empty quotes is a variable that is not set
 }
 
 /** Removes the white space and the quotes that `docker run --env-file` leaves around a value. */
 const unquote = (text: string) => text.trim().replace(/^(["'])(.*)\1$/s, "$2").trim();
 
-/** PowerShell writes UTF-16. */
+/** Decodes a token file. It may be UTF-16 with a byte order mark, because PowerShell writes that. */
 function decodeFile(bytes: Uint8Array): string {
   return new TextDecoder(bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8").decode(bytes);
 }

@@ -1,14 +1,14 @@
-// One request and its answer, with the fetch of any runtime.
+// Makes one HTTP request with the fetch of any runtime, and classifies its failure.
 import { OncelogError } from "../errors.js";
 import { onAbort, reasonOf } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 
-/** How long the server may be silent. */
+/** A request times out if the server sends nothing for this long. */
 export const silenceMs = 30_000;
 
 type Init = RequestInit & { headers: Record<string, string> };
 
-/** Returns an answer with its whole body. One that is cut off counts as none. */
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. */
 export async function exchange(
   send: typeof fetch,
   url: string,
@@ -29,7 +29,7 @@ export async function exchange(
     for (let part = await body.read(); !part.done; part = await body.read()) {
       text += decoder.decode(part.value, { stream: true });
       clearTimeout(timer);
-      timer = setTimeout(giveUp, silenceMs); // for the next part: over a slow line, an answer may take longer
+      timer = setTimeout(giveUp, silenceMs); // restart the timeout, because a whole response may take longer on a slow link
     }
     return { answer, text: text + decoder.decode() };
   } finally {
@@ -57,8 +57,8 @@ function probeCacheOption(): "accepted" | "refused" | "changes-url" {
 }
 
 /**
- * The fetch of Next.js keeps answers unless it is told not to, so that a read would return old records. So may the HTTP
- * caches of iOS and Android, which get a header instead of the option.
+ * Returns the options that turn caching off. The fetch of Next.js caches responses unless it is told not to, so a read would
+ * return old records. The HTTP caches of iOS and Android may do so too, and get a header instead of the option.
  *
  * A browser caches only GETs. For any other request, the option would just make Chromium repeat the CORS preflight.
  */
@@ -70,7 +70,7 @@ function noCache({ method, headers }: Init): RequestInit {
   return cacheOptionSupport === "accepted" ? { cache: "no-store" } : {};
 }
 
-/** What runtimes say, in a name, code or message, if no retry can help. The request has not left then. */
+/** Matches the name, code or message of an error that no retry can fix. In these cases, the request was not sent. */
 const permanentFailures = [
   /\b[A-Z_]*CERT[A-Z_]*\b|UNABLE_TO_VERIFY_LEAF_SIGNATURE|invalid peer certificate/, // a certificate that is not trusted
   /ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)|wrong version number|InvalidContentType|speak TLS/, // https to an http port
@@ -80,11 +80,11 @@ const permanentFailures = [
   /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
 ];
 
-/** What they say if there was no connection. */
+/** Matches the errors with which runtimes report that they could not connect. */
 const connectionFailures =
   /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
 
-/** With such an error, Next.js stops its attempt to render a page in advance. It has to get it back. */
+/** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export const isFromNextJs = (error: unknown): boolean => typeof Object(error).digest === "string";
 
 /** Returns the error for a request to the server at `base` that has failed with `error`. */

@@ -4,7 +4,7 @@
 // stays in the pool. If that connection is dead, as after a NAT has dropped it, every retry would time out on it too.
 // With HTTP/1.1, an abort closes the connection.
 
-/** What fetch uses of a dispatcher of undici, the HTTP library of Node.js. */
+/** The part of a dispatcher that fetch uses. Dispatchers belong to undici, the HTTP library of Node.js. */
 interface Dispatcher {
   dispatch(options: object, handler: object): boolean;
   readonly isMockActive?: boolean | undefined;

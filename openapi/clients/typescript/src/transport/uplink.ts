@@ -1,12 +1,12 @@
 // Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 //
-// An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget that is in use,
-// and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all
-// clients pass.
+// An upload waits while its budget is full, and its timeout begins only afterwards. Uploads that succeed promptly raise a budget
+// that is in use, and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the test cases that
+// all clients pass.
 import { onAbort } from "../runtime/abort.js";
 import { silenceMs } from "./exchange.js";
 
-/** A link of 20 kB/s carries this within the timeout. */
+/** A budget's initial size. A link of 20 kB/s carries this much within the timeout. */
 const initialBytes = 512 << 10;
 /** The largest body that uses the budget for small bodies. */
 const smallBytes = 64 << 10;
@@ -22,11 +22,11 @@ interface Upload {
   queuedAt: number;
 }
 
-/** Starts its uploads in order, as far as they fit into its limit. It always allows one upload. */
+/** A limit on the bytes in flight. It admits uploads in order while they fit, and always allows at least one. */
 class Budget {
   limit: number;
   inFlight = 0;
-  /** The total size of all prompt successes. */
+  /** The total size of the uploads that have succeeded promptly. */
   promptBytes = 0;
   lastSuccess = -Infinity;
   /** The uploads that wait, oldest first, each with the function that wakes it. */
@@ -54,14 +54,14 @@ export class Uplink {
   readonly #small = new Budget(initialBytes);
   readonly #large = new Budget(initialBytes);
   readonly #retries = new Budget(0);
-  /** A retry is recognised by its path and size. */
+  /** The uploads that have timed out, by path and size, so that their retries can be recognised. */
   readonly #timedOut = new Set<string>();
 
   constructor(giveUpAfter: number) {
     this.#giveUpAfter = giveUpAfter;
   }
 
-  /** Tells whether an upload that could as well be sent later would leave half of its budget to the others. */
+  /** Tells whether an optional upload, which could also be sent later, would leave half of its budget to other uploads. */
   canSpare(bytes: number): boolean {
     const { waiting, inFlight, limit } = this.#budgetFor(bytes);
     return bytes <= exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);

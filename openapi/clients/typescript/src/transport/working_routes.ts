@@ -1,4 +1,4 @@
-// Tells a proxy that has lost its route to the server from one that never had it.
+// Distinguishes a proxy that has temporarily lost its route to the server from one that never had that route.
 //
 // Some proxies, such as Traefik, respond with 404 while the server restarts. They do the same if the URL is wrong, or if they
 // block a route that the client can do without. A retry is therefore worthwhile only on a route that has worked.
@@ -6,10 +6,10 @@
 /** 499 is what nginx and Traefik report for a connection that was closed. */
 const noRouteStatuses = [404, 405, 421, 499];
 
-/** A collection, followed by the name or number of one of its members. */
+/** Matches a collection in a path, followed by the name or number of one of its items. */
 const itemOfCollection = /\/(topics|partitions|consumers|producers|keys)\/[^/]+/g;
 
-/** Leaves out the query, names and numbers. A new topic then shares the routes of the others, and their number stays small. */
+/** Returns a request's route without its query, names and numbers. All topics then share their routes, so the set stays small. */
 function routeOf(method: string, path: string): string {
   return `${method} ${path.replace(/\?.*/, "").replace(itemOfCollection, "/$1/*")}`;
 }

@@ -1,4 +1,4 @@
-// The partitions that a worker holds: how it claims them, keeps them, and gives them back.
+// Claims partitions for a worker, tracks their leases, and releases them.
 import { onAbort } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 import { type Attempt, path, type Schemas } from "../server.js";
@@ -8,38 +8,38 @@ import type { Job } from "./job.js";
 import { generationsOf, type LeaseId, MemberNames, type ReleaseFields, refusesReleaseField } from "./members.js";
 import type { Progress } from "./ranges.js";
 
-/** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
+/** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 export const claimWaitMs = 5_000;
-/** Each kept partition needs a connection, and browsers open only six. */
+/** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
 const maxKeptByProgram = isProcess ? fewPartitions : 2;
 
-/** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
+/** How long a stopping worker waits for the response to its last commit, and then again for the responses to its releases. */
 export const lastRequestMs = 5_000;
 
-/** A partition that a member holds. */
+/** The lease under which a worker holds one partition. */
 export class PartitionLease {
   readonly partition: number;
   /**
-   * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
-   * and others have their offsets. Servers before 0.8 give none, so their partitions are not kept.
+   * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone and
+   * other records now have their offsets. Servers before 0.8 return no cursor, so the worker does not keep their idle partitions.
    */
   cursor: { text: string; offset: number } | undefined;
   readonly member: string;
   readonly generation: number;
-  /** Its claim brought other leases too, which have the same member. */
+  /** True if the same claim has brought other leases too. They all have the same member name. */
   readonly sharesMember: boolean;
   /**
    * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
    * fences the lease if a rollback has lost that transaction.
    */
   after: number | undefined;
-  /** The offset that was committed last, or else the first of the claim. */
+  /** The last committed offset. Before the first commit, it is the claim's first offset. */
   position: number;
-  /** What the server has confirmed under this generation. */
+  /** The progress that the server has confirmed under this generation. */
   committed: Progress | undefined;
-  /** When the answer to its last commit arrived, or else the claim. */
+  /** When the response to the last commit arrived. Before the first commit, it is when the claim's response arrived. */
   renewedAt = performance.now();
-  /** Why another worker has the partition, or may have it. */
+  /** Set once another worker has the partition, or may have it. The error says why. */
   lost: Error | undefined;
   onLost = () => {};
 
@@ -58,11 +58,11 @@ export class PartitionLease {
   }
 }
 
-/** A partition that a claim has brought. */
+/** One of the partitions in the response to a claim. */
 export interface LeaseGrant {
   lease: PartitionLease;
   claim: Schemas["ConsumerClaim"];
-  /** The claim seems to have brought all of its records. If not, the next read or claim brings the rest. */
+  /** True if the claim seems to have brought all of the partition's records. If not, the next read or claim brings the rest. */
   atEnd: boolean;
 }
 
@@ -72,15 +72,21 @@ interface ClaimLimits extends ClaimSize {
 
 const countRecords = (claims: Schemas["ConsumerClaim"][]): number => claims.reduce((sum, { records }) => sum + records.length, 0);
 
+/** The claims and leases of one worker. */
 export class Claims {
+  /** The leases that the worker renews. */
   readonly held = new Set<PartitionLease>();
   readonly url: string;
   readonly policy: ClaimPolicy;
   readonly #job: Job;
   readonly #memberNames: MemberNames;
   readonly #condition = new Condition();
+  /** Where the consumer starts if a claim has to create it. */
   #from: string;
-  /** The server may have leases under the worker's name that it does not know of: from an earlier run, or from before an outage. */
+  /**
+   * True if the server may have stray leases: leases under the worker's name that the worker does not know of. They can be left
+   * from an earlier run, or from before an outage.
+   */
   #mayHaveStrays: boolean;
   readonly #closed = new AbortController();
 
@@ -94,7 +100,10 @@ export class Claims {
     this.#mayHaveStrays = job.isNamed;
   }
 
-  /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
+  /**
+   * Tells whether the worker keeps partitions that have caught up. That is always worthwhile with a server before 0.15, where
+   * each claim leases only one partition.
+   */
   get keepsIdle(): boolean {
     return !this.#job.releasesByGeneration || this.policy.keepsIdlePartitions(performance.now());
   }
@@ -109,7 +118,7 @@ export class Claims {
     return lease.sharesMember && !this.#job.releasesByGeneration;
   }
 
-  /** Gives back all partitions. No claim may be under way. */
+  /** Releases all partitions. No claim may be in flight. */
   async close(): Promise<void> {
     for (const lease of this.held) this.drop(lease);
     const timer = setTimeout(() => this.#closed.abort(), lastRequestMs);
@@ -117,11 +126,11 @@ export class Claims {
     clearTimeout(timer);
   }
 
-  /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
+  /** Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops. */
   async claim(limit: number, waitMs: number, freePermits = 1): Promise<LeaseGrant[]> {
     const { stop } = this.#job;
     if (this.#mayHaveStrays) await this.#findStrays();
-    // On a server without `keep`, the claim would take over the worker's own expired leases.
+    // Wait until no renewal is overdue. On a server without `keep`, the claim would take over the worker's own expired leases.
     const unlisten = onAbort(stop, () => this.#condition.notify());
     await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
     unlisten();
@@ -139,7 +148,7 @@ export class Claims {
       this.policy.noteContents(claims.length, countRecords(claims), chars);
       return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
     } catch (error) {
-      this.#memberNames.releaseName(member); // the server may have given it partitions all the same
+      this.#memberNames.releaseName(member); // the server may have granted leases despite the error
       if (release.length > 0 && refusesReleaseField(error)) this.#job.releasesByGeneration = false;
       else if (!stop.aborted) throw error;
       return [];
@@ -149,25 +158,26 @@ export class Claims {
     }
   }
 
-  /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
+  /** Stops renewing a lease, and releases its partition now. If it was lost with `uncommitted` work, this calls `onLeaseLost`. */
   endLease(lease: PartitionLease, uncommitted = false): void {
     this.drop(lease, uncommitted);
     this.releaseDropped();
   }
 
-  /** Releases the partitions that were dropped, because no claim comes next. */
+  /** Releases the dropped partitions now. Call it if no claim comes next. */
   releaseDropped(): void {
     this.#memberNames.flush();
   }
 
-  /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
+  /** Like `endLease`, but leaves the release to the next claim, which saves a write. */
   drop(lease: PartitionLease, uncommitted = false): void {
     if (!this.held.delete(lease)) return;
     this.#memberNames.releaseLeases([lease]);
     this.#condition.notify();
     if (!lease.lost) return;
 
-    // A late copy of its claim may have got new leases, and a rollback brings back leases that were released.
+    // The server may now have stray leases: a late copy of the claim may have got new ones, and a rollback restores released
+    // ones.
     this.#memberNames.releaseName(lease.member);
     this.#mayHaveStrays = true;
     if (uncommitted) this.#job.onLeaseLost(lease.partition, lease.lost);
@@ -178,19 +188,19 @@ export class Claims {
     return !lease.lost && performance.now() - lease.renewedAt > (2 * this.#job.claim.ttlMs) / 3;
   }
 
-  /** Notes that a commit has succeeded. */
+  /** Notes that a commit has succeeded, which renews its lease. */
   noteRenewed(lease: PartitionLease): void {
     lease.renewedAt = performance.now();
     this.#condition.notify();
   }
 
-  /** Ends a lease whose commit has failed. */
+  /** Marks a lease as lost, because its commit has failed. */
   noteLost(lease: PartitionLease, error: Error): void {
     lease.markLost(error);
     this.#condition.notify();
   }
 
-  /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
+  /** Tells whether the consumer has a partition with records that no worker holds. It asks only once, and returns false on failure. */
   async isWorkLeft(): Promise<boolean> {
     const positions = await this.positions(0, this.#job.stop).catch(() => []);
     return positions.some(({ lag, holder }) => lag > 0 && holder === null);
@@ -202,8 +212,8 @@ export class Claims {
 
   async #sendClaim(member: string, release: LeaseId[], { waitMs, ...limits }: ClaimLimits): Promise<{ claims: Schemas["ConsumerClaim"][]; chars: number }> {
     const { server, claim, stop, halt } = this.#job;
-    // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
-    // moved, so only the first claim may count from there.
+    // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end of the topic has
+    // moved, and starting there would skip records. So only the first claim counts from the end, and later ones use its time.
     const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
     const later = fromEnd ? new Date().toISOString() : this.#from;
     const url = `${this.url}/claim`;
@@ -227,7 +237,7 @@ export class Claims {
 
     const first = await server.attempt<Schemas["ClaimResponse"]>("POST", url, request(fromEnd ? 0 : waitMs));
     if ("error" in first) {
-      this.#memberNames.releaseLeases(release); // they must not depend on a claim that may keep failing
+      this.#memberNames.releaseLeases(release); // these releases must not depend on a claim that may keep failing
       this.policy.noteResponse(0, false);
     }
     // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
@@ -238,16 +248,20 @@ export class Claims {
     return { claims, chars };
   }
 
-  /** Tells whether a response may have left out records. It does not say in which partitions. */
+  /** Tells whether a response may have left out records. The response does not say in which partitions. */
   #isFull(claims: Schemas["ConsumerClaim"][], limit: number, chars: number): boolean {
     if (countRecords(claims) >= limit) return true;
 
-    // A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
+    // A kept partition's next read shows whether it has more records. If it counted as full, each large record would cost a
+    // claim.
     const isReadNext = claims.length === 1 && this.keepsIdle;
     return this.policy.isNearlyFull(performance.now(), chars) && !isReadNext;
   }
 
-  /** Returns a claim's `keep`. A lease can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls. */
+  /**
+   * Returns the field `keep` of a claim. A lease can expire while the claim is in flight, and claiming it again would repeat its
+   * uncommitted calls.
+   */
   #generationsToKeep(): number[] | undefined {
     return this.#job.takesPositions ? generationsOf([...this.held].filter(({ lost }) => !lost)) : undefined;
   }
@@ -270,17 +284,17 @@ export class Claims {
 
   async #findStrays(): Promise<void> {
     this.#mayHaveStrays = false;
-    const positions = await this.positions(Infinity, this.#job.stop).catch(() => []); // the claim says what is wrong
+    const positions = await this.positions(Infinity, this.#job.stop).catch(() => []); // the claim that follows reports any error
     this.#memberNames.releaseStrays(positions);
   }
 
-  /** A release is a claim, which creates a missing consumer. So it needs `from` too. */
+  /** Sends a claim for no partitions, which releases leases. Like any claim, it creates a missing consumer, so it needs `from` too. */
   async #sendRelease(fields: ReleaseFields): Promise<Attempt<unknown>> {
     const { server, claim, halt } = this.#job;
     const body = JSON.stringify({ ...fields, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
     const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
     const attempt = await server.attempt<Schemas["ClaimResponse"]>("POST", `${this.url}/claim`, request);
-    if ("answer" in attempt && attempt.answer.finished) halt(); // the claim that waits would learn that seconds later
+    if ("answer" in attempt && attempt.answer.finished) halt(); // a waiting claim would learn that only seconds later
     return attempt;
   }
 }

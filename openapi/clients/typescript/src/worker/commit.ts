@@ -1,5 +1,5 @@
-// A worker's commits, and the renewal of its leases. Each commit is a write to the disk or the bucket, so one covers all
-// partitions that have something to say.
+// Sends a worker's commits, and renews its leases. Each commit is a write to the disk or the bucket, so one request covers all
+// partitions that have progress or need a renewal.
 import { blamesContent, hasAnyCode, hasCode, isTooLargeAfterLoss, OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import { abort, onAbort } from "../runtime/abort.js";
@@ -10,12 +10,12 @@ import type { Job } from "./job.js";
 import { changedSince, covers, formatRanges, type Progress, parseRanges } from "./ranges.js";
 import { maxCommits } from "./transaction_size.js";
 
-/** What to commit for a lease. */
+/** One partition's entry in a commit request. It stores the consumer's position, and renews the lease. */
 export interface PartitionCommit extends Progress {
   lease: PartitionLease;
 }
 
-/** A move that is stored together with results or dead letters. */
+/** A commit that is stored in one transaction with results or dead letters. */
 export interface CommitWithRecords extends PartitionCommit {
   records: Outgoing[];
 }
@@ -53,7 +53,10 @@ export class Commits {
     await this.#renewals;
   }
 
-  /** Commits progress, and renews other leases with it. Afterwards, each lease has `saved` its move, or is `lost`. */
+  /**
+   * Commits progress, and renews the worker's other leases in the same request if they will soon need that. Afterwards, each
+   * lease has either its new progress in `committed`, or is `lost`.
+   */
   async commit(commits: PartitionCommit[]): Promise<void> {
     if (commits.length === 0) return;
     const renewedAlong = this.#olderThan(1 / 6).filter((lease) => !commits.some((commit) => commit.lease === lease));
@@ -69,8 +72,10 @@ export class Commits {
   }
 
   /**
-   * Ends the leases that a refused transaction shows to be fenced, and returns false if there is none. The server names only
-   * the first, but a seek or a late claim can end hundreds. So after the second of several `refusals`, it looks them all up.
+   * Marks the leases as lost that a refused transaction shows to be fenced, and returns false if there is none.
+   *
+   * The server names only the first fenced lease, but a seek or a late claim can end hundreds. So when `refusals`, the number of
+   * refusals in a row, reaches two, this looks up all leases.
    */
   async endFencedLeases(sent: { lease: PartitionLease }[], refusal: OncelogError, refusals: number): Promise<boolean> {
     if (refusal.code === "unknown-consumer") {
@@ -103,8 +108,8 @@ export class Commits {
       throw error;
     });
     if (isTooLargeAfterLoss(response) && (await this.#isUncommitted(entries))) throw Object.assign(response, { outcome: "not-applied" });
-    // A gateway remembers only a consumer's last transactions. This is its response to a retry of an older one, which a proxy
-    // may have sent without our knowledge.
+    // A gateway remembers only a consumer's last transactions, and refuses a retry of an older one with this code. A proxy may
+    // have sent such a retry without our knowledge, so the transaction may be stored.
     if (response instanceof OncelogError && response.code === "offset-behind") response.outcome = "unknown";
     if (response instanceof Error) return response;
     for (const { lease, nextOffset, done, records } of entries) {
@@ -115,7 +120,7 @@ export class Commits {
     return undefined;
   }
 
-  /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is lost afterwards. */
+  /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is marked as lost. */
   async isDone(lease: PartitionLease, offset: number): Promise<boolean> {
     const response = await this.#runWithStopTimeout((signal) => this.#claims.positions(Infinity, signal));
     const found = Array.isArray(response) ? response.find(({ partition }) => partition === lease.partition) : undefined;
@@ -128,12 +133,13 @@ export class Commits {
     return false;
   }
 
-  /** Asks the server whether a transaction is missing. It is all or nothing, so one of its offsets shows that. */
+  /** Asks the server whether a transaction is certainly not stored. A transaction is atomic, so one of its offsets shows that. */
   async #isUncommitted(entries: CommitWithRecords[]): Promise<boolean> {
     const { lease, nextOffset, done } = entries.find(({ records }) => records.length > 0) as CommitWithRecords;
     return !(await this.isDone(lease, done[0]?.[0] ?? nextOffset - 1)) && !lease.lost;
   }
 
+  /** Commits one partition with a request of its own. If the server refuses its ranges, it commits only the position. */
   async #commitAlone(commit: PartitionCommit): Promise<void> {
     const { lease } = commit;
     if (lease.lost) return;
@@ -146,11 +152,11 @@ export class Commits {
       failure = error;
     }
     if (!(failure instanceof Error)) return confirm(commit);
-    // The next claim shows what is committed, and fences attempts that are still under way.
+    // The next claim shows what is committed, and fences attempts that are still in flight.
     this.#claims.noteLost(lease, failure);
   }
 
-  /** Renews each lease after a third of its time. It waits for no commit longer than that, because an answer may never come. */
+  /** Renews each lease after a third of its duration. It waits no longer than that for a renewal, whose response may never come. */
   async #renewLoop(): Promise<void> {
     const { ttlMs } = this.#job.claim;
     const closed = this.#closed.signal;
@@ -169,7 +175,7 @@ export class Commits {
   }
 
   async #renewAll(signal: AbortSignal): Promise<void> {
-    const remaining = await this.#sendTogether(this.#olderThan(1 / 6).map(renewal), 0, signal).catch(() => []); // they are still due
+    const remaining = await this.#sendTogether(this.#olderThan(1 / 6).map(renewal), 0, signal).catch(() => []); // after a failure, the loop tries again
     await Promise.all(remaining.map(({ lease }) => this.#renew(lease, signal)));
   }
 
@@ -177,19 +183,19 @@ export class Commits {
     try {
       await this.#put(renewal(lease), 0, signal);
     } catch (error) {
-      // With "offset-behind", a commit of progress has overtaken this one.
+      // "offset-behind" only means that a commit with progress has overtaken this renewal.
       if (error instanceof OncelogError && !error.retryable && !hasCode(error, "offset-behind")) this.#claims.noteLost(lease, error);
     }
   }
 
-  /** Returns the leases that were renewed longer ago than that share of their time. */
+  /** Returns the leases whose last renewal is longer ago than a fraction of the lease duration. */
   #olderThan(fraction: number): PartitionLease[] {
     return [...this.#claims.held].filter((lease) => !lease.lost && performance.now() - lease.renewedAt > fraction * this.#job.claim.ttlMs);
   }
 
   /**
    * Commits several partitions with each request. After a refusal, it sends them again without the commit that is to blame.
-   * Returns the moves that have to be sent alone. All others are committed, or their leases are lost.
+   * Returns the commits that have to be sent alone. All others are stored, or their leases are lost.
    */
   async #sendTogether(commits: PartitionCommit[], deadline: number, signal: AbortSignal): Promise<PartitionCommit[]> {
     const alone: PartitionCommit[] = [];
@@ -239,7 +245,7 @@ export class Commits {
     this.#claims.noteRenewed(commit.lease);
   }
 
-  /** A commit adds its ranges, so it needs only those that the server has not confirmed. */
+  /** Returns a commit in the API's form. The server adds its ranges to the stored ones, so it includes only those that are new. */
   #describe({ lease, nextOffset, done }: PartitionCommit): Schemas["TransactionCommit"] {
     const { topic, consumer, commitsWithin, takesPositions } = this.#job;
     const { partition, generation, cursor } = lease;
@@ -249,7 +255,10 @@ export class Commits {
     return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...(ranges ? { done: ranges } : {}) };
   }
 
-  /** Runs a request that goes on for a while after the worker has stopped. Returns an error that a new claim would fix. */
+  /**
+   * Runs a request, which may continue for `lastRequestMs` after the worker has stopped. If the request times out then, or fails
+   * in a way that a new claim would fix, this returns the error. It throws any other error.
+   */
   async #runWithStopTimeout<T>(request: (signal: AbortSignal) => Promise<T>): Promise<T | Error> {
     const overdue = new AbortController();
     let timer: ReturnType<typeof setTimeout> | undefined;

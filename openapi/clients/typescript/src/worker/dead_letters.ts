@@ -1,4 +1,4 @@
-// Dead letters: what a worker stores in place of a record that it gives up.
+// Builds dead letters. A worker stores one in the dead-letter topic when it gives up on a record.
 import { hasCode } from "../errors.js";
 import { encode, fromBase64, jsonType, type Outgoing } from "../record.js";
 import { path, type Schemas, type Server } from "../server.js";
@@ -21,9 +21,11 @@ export async function checkDeadLetterTopic(server: Server, topic: string, signal
 }
 
 /**
- * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
- * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
- * partition for ever. So the second has only them and the record key, and the third is as short as can be.
+ * Returns three variants of a record's dead letter, to be tried in order. Their headers say where the record is from, and why it
+ * has failed.
+ *
+ * The first variant is an exact copy. A record near the size limit leaves no space for the added headers, and would block its
+ * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
  */
 export function deadLetterVariants(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[] {
   const { keyBase64, value, valueText, valueBase64, contentType } = record;

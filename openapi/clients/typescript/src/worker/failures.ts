@@ -1,4 +1,4 @@
-// What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
+// What a worker does when its handler throws: it reports the failure, and then retries later, stores a dead letter, or stops.
 import { blamesContent, blamesProducer } from "../errors.js";
 import { GeneratorError } from "../generators.js";
 import { decodeCopy, type Outgoing } from "../record.js";
@@ -12,21 +12,22 @@ const maxDelayMs = 60_000;
 export interface Failure {
   partition: number;
   record: Schemas["StoredRecord"];
-  /** Counted from 1. */
+  /** The number of the attempt, counted from 1. */
   attempt: number;
   error: unknown;
-  /** The record gets no further attempt, provided that there is a dead-letter topic. */
+  /** If true, the record becomes a dead letter without further attempts, provided that there is a dead-letter topic. */
   shed?: boolean;
 }
 
 const originOf = ({ topic }: Job, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
 
 /**
- * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
+ * record's dead letter.
  *
- * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
- * place of a function stops them at once.
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so this stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A handler that
+ * returns a generator stops the workers at once.
  */
 export function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): { delayMs: number; variants?: Outgoing[] } {
   const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
@@ -58,7 +59,7 @@ export function logStoredDeadLetter(job: Job, { partition, record, attempt, erro
   console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
 
-/** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
+/** Calls `store` with each variant of a dead letter in order, until the server does not refuse one for its content. */
 export async function storeFirstAcceptedVariant<T>(variants: Outgoing[], store: (variant: Outgoing[]) => Promise<T>): Promise<T> {
   try {
     return await store(variants.slice(0, 1));

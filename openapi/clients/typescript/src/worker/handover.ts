@@ -1,21 +1,21 @@
-// When a concurrent worker gives back a partition that still has work, so that other programs get their share.
+// Decides when a concurrent worker releases a partition that still has work, so that other programs get some of the load.
 //
-// That needs a drain: the partition starts nothing more until its calls have ended. All of its keys wait meanwhile, so a
-// drain is short, and happens only while the worker has something else to do.
+// The partition must first be drained: it starts no more calls, and waits until its running calls have ended. All of its keys
+// wait meanwhile, so a drain is short, and happens only while the worker has something else to do.
 import type { Claims } from "./claim.js";
 import type { PoolPartition } from "./pool_partition.js";
 
-/** For how long a partition has work before it may be given back. */
+/** How long a worker handles a busy partition before it may release it. */
 const timeSliceMs = 10_000;
 const shortestDrainMs = 1_000;
-/** How many calls count for their median duration. */
+/** How many recent calls are used for the median duration of a call. */
 const sampleSize = 32;
 
 interface TimeSlice {
   end: number;
-  /** When to ask the server again whether a partition with records has no holder. */
+  /** When to ask the server again whether a partition with records has no worker. */
   askAt: number;
-  /** `forHeld` says that the other work was in a partition of this worker. */
+  /** The drain in progress. `forHeld` is true if it began because another partition of this worker had work. */
   drain?: { end: number; forHeld: boolean };
 }
 
@@ -35,12 +35,13 @@ export class Handover {
     this.#durations[this.#calls++ % sampleSize] = ms;
   }
 
-  /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
+  /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
   review(partition: PoolPartition, held: PoolPartition[], canSpare: boolean): void {
     const slice = this.#slices.get(partition);
     const now = performance.now();
     const hasOtherWork = () => held.some((other) => other !== partition && other.active);
     const { drain } = slice ?? {};
+    // A new time slice begins if the partition is new or idle, or if its drain was cancelled, took too long, or is pointless now.
     if (!slice || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
       this.#slices.set(partition, newTimeSlice());
       partition.drain(false);
@@ -59,12 +60,16 @@ export class Handover {
     partition.drain(true);
   }
 
-  /** The next holder would count the attempts of a failing record from 1 again, and read a long run again. */
+  /**
+   * Tells whether a partition may be drained. It must have no slow call and no failing record, whose attempts the next worker
+   * would count from 1 again. Nor may it be reading past a long run of one key, which the next worker would have to read again.
+   */
   #mayDrain(partition: PoolPartition): boolean {
     const slowSince = performance.now() - this.#drainMs();
     return partition.active && partition.window.failing === 0 && !partition.readsPastRun && [...partition.calls].every(({ began }) => began > slowSince);
   }
 
+  /** Returns how long a drain may take, which is twice the median duration of a call, but at least `shortestDrainMs`. */
   #drainMs(): number {
     const sorted = [...this.#durations].sort((a, b) => a - b);
     return Math.max(shortestDrainMs, 2 * (sorted[sorted.length >> 1] ?? 0));

@@ -1,11 +1,12 @@
-// The pages that wait for a serial worker. They come from claims, and from reads that wait in the partitions which it keeps.
+// The pages that wait for a serial worker's handler. They come from claims, and from long polls in the idle partitions that the
+// worker keeps.
 import type { Claims, PartitionLease } from "./claim.js";
 import { keepMs } from "./claim_policy.js";
 import type { Condition } from "./condition.js";
 import type { Job } from "./job.js";
 import { isStale, pageOf, type RecordPage, readPage } from "./pages.js";
 
-/** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
+/** The most claims in flight. Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
 
 export class Inbox {
@@ -13,11 +14,11 @@ export class Inbox {
   limit: number;
   readonly #job: Job;
   readonly #claims: Claims;
-  /** It rings when a page has come, or a claim has ended. */
+  /** It is notified when a page has arrived, or a claim has ended. */
   readonly #condition: Condition;
-  /** Oldest first. */
+  /** The waiting page of each partition, oldest first. */
   readonly #pages = new Map<PartitionLease, RecordPage>();
-  /** The partitions that have caught up. Aborting ends the read that waits there. */
+  /** The partitions that have caught up, each with the controller that ends its long poll. */
   readonly #kept = new Map<PartitionLease, AbortController>();
   #claimsInFlight = 0;
   #lastPageAt = 0;
@@ -42,7 +43,10 @@ export class Inbox {
     return this.#claimsInFlight > 0;
   }
 
-  /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
+  /**
+   * Claims partitions, and adds their pages. If claims bring only one partition each, this one has only a few records, and the
+   * worker keeps up, it then starts several more claims in parallel.
+   */
   async claim(waitMs: number): Promise<void> {
     this.#claimsInFlight++;
     const grants = (await this.#claims.claim(this.#claimLimit(), waitMs).catch(this.#job.fail)) ?? [];
@@ -52,13 +56,14 @@ export class Inbox {
     if (!grants[0]?.atEnd || !this.#keepsUp || this.#claims.partitionsToClaim() > 1) return;
 
     const wanted = Math.min(maxClaims, this.#claims.policy.maxKept - this.#claims.held.size);
-    // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
+    // These claims do not wait for records. Parallel claims cannot list each other's leases in `keep`, so one that waited through
+    // an outage could take over such a lease.
     while (this.#claimsInFlight < wanted) void this.claim(0);
   }
 
   /**
-   * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
-   * back instead, those whose pages always come during a slow commit would never be handled.
+   * Refetches the pages that have waited for so long that their records may have been erased. If their partitions were released
+   * instead, a partition whose pages always arrive during a slow commit would never be handled.
    */
   async refresh(): Promise<void> {
     const stale = [...this.#pages].filter(([, page]) => isStale(page));
@@ -76,7 +81,7 @@ export class Inbox {
     return undefined;
   }
 
-  /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
+  /** Keeps a partition that has caught up, and waits for its next records. It drops the lease if the worker keeps enough already. */
   async keep(lease: PartitionLease, from: number): Promise<void> {
     if (!lease.cursor || this.#kept.size >= this.#claims.policy.maxKept) return this.#claims.drop(lease);
     this.#keepsUp = true;
@@ -85,7 +90,7 @@ export class Inbox {
     const ended = new AbortController();
     this.#kept.set(lease, ended);
     lease.onLost = () => ended.abort();
-    const page = await this.#awaitPage(lease, from, ended.signal).catch(() => {}); // the next claim shows what is wrong
+    const page = await this.#awaitPage(lease, from, ended.signal).catch(() => {}); // the next claim reports any error
     this.#kept.delete(lease);
     if (page && !page.trimmed && !ended.signal.aborted) this.#add(lease, page);
     else this.#claims.endLease(lease);
@@ -113,7 +118,10 @@ export class Inbox {
     }
   }
 
-  /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
+  /**
+   * Returns how many records a claim asks for. A failed call lowers `limit`, but while the worker gets all its records through
+   * claims, that must not make the other partitions wait. So it allows at least one record for each partition.
+   */
   #claimLimit(): number {
     if (this.#claims.keepsIdle) return this.limit;
     return Math.max(this.limit, Math.min(this.#claims.partitionsToClaim(), this.#job.maxRecords));
@@ -129,7 +137,7 @@ export class Inbox {
     this.#condition.notify();
   }
 
-  /** Returns nothing if the topic is closed, or the worker has become idle. */
+  /** Waits for a partition's next page. Returns undefined if the topic is closed, or the worker has become idle. */
   async #awaitPage(lease: PartitionLease, from: number, signal: AbortSignal): Promise<RecordPage | undefined> {
     for (;;) {
       const waitMs = Math.round(this.#lastPageAt + keepMs - performance.now());
@@ -148,9 +156,10 @@ export class Inbox {
     const page = await readPage(this.#job, lease, { from, limit, deadline: 0, signal: this.#job.stop }).catch(() => {});
     if (!page || page.trimmed) {
       this.#pages.delete(lease);
-      return this.#claims.drop(lease); // the next claim shows what is wrong
+      return this.#claims.drop(lease); // the next claim reports any error
     }
-    // A claim's page ends where offsets begin that are done already, and a read knows nothing of those.
+    // A claim's page stops before offsets that are done already. A plain read does not know those, so it is cut at the same
+    // offset.
     const end = Math.min(nextOffset, page.nextOffset);
     this.#pages.set(lease, atEnd ? page : { from, nextOffset: end, records: page.records.filter(({ offset }) => offset < end), at: page.at });
   }

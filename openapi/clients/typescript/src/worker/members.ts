@@ -1,13 +1,13 @@
 // The member names under which a worker claims, and the release of the leases that it no longer wants.
 //
-// A claim ends all leases of its member, so a name is used again only when the worker has finished with all of them. Single
-// leases are released by their generation. A whole name is released if it may have leases that the worker does not know,
-// or if the server cannot release by generation.
+// A claim ends all earlier leases of its member, so a name is used again only when the worker has finished with all of them. A
+// single lease is released by its generation. A whole name is released if it may have leases that the worker does not know of, or
+// if the server cannot release by generation.
 import { OncelogError } from "../errors.js";
 import type { Attempt, Schemas } from "../server.js";
 import type { Job } from "./job.js";
 
-/** How the server knows a lease. */
+/** The fields by which the server identifies a lease. */
 export interface LeaseId {
   readonly member: string;
   readonly generation: number;
@@ -18,7 +18,7 @@ export interface ReleaseFields {
   release?: number[];
 }
 
-/** Sends a claim for no partitions, once. */
+/** Sends a claim for no partitions, without retries. */
 type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
 
 const maxReleasesPerRequest = 1_024;
@@ -37,7 +37,7 @@ export class MemberNames {
   readonly #held: ReadonlySet<LeaseId>;
   readonly #send: SendRelease;
   readonly #leasesToRelease: LeaseId[] = [];
-  /** Each is released once the worker holds no lease under it. */
+  /** Each of these names is released once the worker holds no lease under it. */
   readonly #namesToRelease = new Set<string>();
   /** The releases in flight, by their member. A new claim under such a name could be ended by that release. */
   readonly #releasing = new Map<string, Promise<void>>();
@@ -54,7 +54,7 @@ export class MemberNames {
     this.#send = send;
   }
 
-  /** Returns the name for a claim, and the leases that it has to release. What it cannot release is released here. */
+  /** Returns the member name for a claim, and the leases that the claim should release. Other pending releases are sent separately. */
   beginClaim(): { member: string; release: LeaseId[] } {
     const member = this.#releasableNames()[0] ?? this.#unusedName("");
     this.#namesToRelease.delete(member);
@@ -70,7 +70,10 @@ export class MemberNames {
     this.#claiming.delete(member);
   }
 
-  /** Releases leases with the next claim, which saves a write. A claim in flight may wait for seconds, so then they go alone. */
+  /**
+   * Releases leases with the next claim, which saves a write. If a claim is already in flight, it may wait for seconds, so they
+   * are released with a request of their own.
+   */
   releaseLeases(leases: LeaseId[]): void {
     this.#leasesToRelease.push(...leases);
     if (this.#claiming.size > 0) this.flush();
@@ -81,7 +84,10 @@ export class MemberNames {
     this.#namesToRelease.add(member);
   }
 
-  /** Releases the leases under the worker's names that it does not know. Otherwise their partitions would wait until they expire. */
+  /**
+   * Releases stray leases, which have one of the worker's names but are unknown to it. Otherwise their partitions would wait
+   * until the leases expire.
+   */
   releaseStrays(positions: Schemas["ConsumerPosition"][]): void {
     const known = new Set(generationsOf([...this.#held, ...this.#leasesToRelease]));
     for (const { holder, generation } of positions) {
@@ -89,11 +95,11 @@ export class MemberNames {
       if (generation === null || known.has(generation) || this.#claiming.has(holder)) continue;
 
       this.releaseName(holder);
-      if (this.#hasClaimed) this.#leasesToRelease.push({ member: holder, generation }); // a failing record can keep the name in use for ever
+      if (this.#hasClaimed) this.#leasesToRelease.push({ member: holder, generation }); // a failing record can keep the name in use forever
     }
 
-    // Strays before the first claim belong to an earlier process, which one of their records may have crashed. The server splits
-    // up such partitions only if they are released by name, and not by a claim for new ones.
+    // Stray leases before the first claim belong to an earlier process, which one of their records may have crashed. The server
+    // splits up such partitions only if they are released by name, and not by a claim for new partitions.
     if (!this.#hasClaimed) this.#releaseNow();
   }
 
@@ -124,7 +130,7 @@ export class MemberNames {
 
     while (this.#leasesToRelease.length > 0) {
       const leases = this.#leasesToRelease.splice(0, maxReleasesPerRequest);
-      // These names never claim, so a late copy of the request ends no other lease.
+      // Names with an "r" never claim, so a late copy of this request ends no other lease.
       this.#startRelease({ member: this.#unusedName("r"), release: generationsOf(leases) }, () => this.#leasesToRelease.push(...leases));
     }
   }

@@ -4,7 +4,7 @@
 // as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
 
 export class PageLimits {
-  /** Numbers of records, by partition. */
+  /** The most records in a page, by partition. */
   readonly #limits = new Map<number, number>();
 
   /** Leaves the records beyond the partition's limit to a later claim. */

@@ -1,4 +1,4 @@
-// The records of a held partition, read by offset. None is kept for long, because it may be erased while it waits.
+// Reads and caches the records of a leased partition. No record is cached for long, because it may be erased while it waits.
 import { hasAnyCode, hasCode, type OncelogError } from "../errors.js";
 import { recordsPath } from "../reader.js";
 import { pause, type Schemas } from "../server.js";
@@ -9,25 +9,25 @@ import type { Taken } from "./window.js";
 
 type ServerRecord = Schemas["StoredRecord"];
 
-/** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
+/** All records from the offset `from` up to `nextOffset`. An offset in that range that has no record was erased or trimmed. */
 export interface RecordPage {
   from: number;
   nextOffset: number;
   records: ServerRecord[];
-  /** When it arrived. */
+  /** When the page arrived. */
   at: number;
-  /** The partition had no more. */
+  /** True if the partition had no further records. */
   atEnd?: boolean;
-  /** It will never have more. */
+  /** True if the topic is closed, so no further records will come. */
   closed?: boolean;
-  /** Retention has deleted all of its offsets. */
+  /** True if retention has deleted all offsets of the page. */
   trimmed?: boolean;
 }
 
-/** A handler gets no record that was read longer ago. */
+/** A page that was read longer ago than this is read again before a handler gets its records. */
 const maxAgeMs = 1_000;
 export const pageRecords = 1_000;
-/** How many records are read for a start, unless the starts go through the partition in order. */
+/** How many records are fetched when a call needs an uncached record. While calls proceed in offset order, later reads get larger. */
 const fewRecords = 16;
 const maxPages = 16;
 
@@ -48,12 +48,12 @@ interface Read {
   from: number;
   limit: number;
   waitMs?: number;
-  /** Default: it tries until it has an answer. */
+  /** By default, the read is retried until it gets a response. */
   deadline?: number;
   signal: AbortSignal;
 }
 
-/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+/** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 export async function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage> {
   const { server, topic, claim } = job;
   const within = lease.cursor;
@@ -68,11 +68,12 @@ export async function readPage(job: Job, lease: PartitionLease, read: Read): Pro
     const list = await server.call<Schemas["RecordList"] & { cursor?: string }>("GET", url, request);
     const { records, nextOffset, highWatermark, cursor, closed = false } = list;
     if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {
-      // Another read has moved the cursor meanwhile. To replace that one unchecked would hide a rollback between the two answers.
+      // If another read has advanced the cursor meanwhile, read again with that cursor. Replacing it unchecked would hide a
+      // rollback between the two responses.
       if (lease.cursor !== within) return readPage(job, lease, read);
       lease.cursor = { text: cursor, offset: nextOffset };
     }
-    if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, signal); // a server that is shutting down answers at once
+    if (waitMs > 0 && nextOffset <= from && !closed) await pause(100, signal); // a server that is shutting down responds at once
     return { from, nextOffset, records, at: performance.now(), atEnd: nextOffset >= highWatermark || nextOffset <= from, closed };
   } catch (error) {
     if (isTopicChange(error)) lease.markLost(error as Error);
@@ -81,19 +82,19 @@ export async function readPage(job: Job, lease: PartitionLease, read: Read): Pro
   }
 }
 
-/** Returns the index of a page's first record from an offset on. */
+/** Returns the index of a page's first record at or after an offset. */
 export const indexOf = ({ records }: RecordPage, offset: number): number => search(records, (record) => record.offset >= offset);
 
-/** The pages of a window. */
+/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
 export class PageCache {
   /** Retention has deleted the records before this offset. */
   earliest = 0;
   readonly #job: Job;
   readonly #lease: PartitionLease;
   readonly #signal: AbortSignal;
-  /** Newest first. */
+  /** The cached pages, newest first. */
   readonly #kept: RecordPage[] = [];
-  /** The reads for records that are about to start, with the offsets that they may bring. */
+  /** The reads in flight for records whose calls are about to start, with the offsets that they may bring. */
   readonly #loading = new Set<{ from: number; end: number; page: Promise<RecordPage> }>();
 
   constructor(job: Job, lease: PartitionLease, signal: AbortSignal) {
@@ -118,7 +119,7 @@ export class PageCache {
     return this.#kept.find((page) => page.from <= offset && offset < page.nextOffset);
   }
 
-  /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+  /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
   async record({ offset, failures, newest }: Taken): Promise<ServerRecord | undefined> {
     let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
     if (!page && offset >= this.earliest) page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
@@ -134,7 +135,7 @@ export class PageCache {
     return page;
   }
 
-  /** Reads a few records for an offset, or joins a read that may bring it. After a page that was used up, it reads more. */
+  /** Reads a few records around an offset, or joins a read that may bring it. A read that continues a cached page gets more records. */
   #load(offset: number, from: number, waitMs = 0): Promise<RecordPage> {
     for (const other of this.#loading) if (other.from <= offset && offset < other.end) return other.page;
     const before = this.#kept.find(({ nextOffset }) => nextOffset <= from && from < nextOffset + fewRecords);

@@ -1,4 +1,5 @@
-// The commits of a concurrent worker, one at a time: the progress of all its windows, and the dead letters that are due.
+// Sends a concurrent worker's commits from a single loop. Each iteration stores the progress of all its partitions, and the dead
+// letters that are due.
 import { hasCode } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import type { PartitionLease } from "./claim.js";
@@ -22,17 +23,17 @@ export interface CommitSource {
 interface DeadLetter {
   source: CommitSource;
   offset: number;
-  /** To be tried in order; see `deadLetters`. */
+  /** The variants to try, in order; see `deadLetterVariants`. */
   variants: Outgoing[];
   complete: (stored: boolean) => void;
 }
 
-/** The pause before a commit that nobody waits for. It lets one commit cover many records, and leaves time for claims. */
+/** The delay before a commit that is not urgent. It lets one commit cover many records, and leaves time for claims. */
 const delayMs = 100;
-/** Each commit rewrites all ranges of a position, so one with more than so many is committed less often. */
+/** Each commit rewrites all ranges of a position, so a position with more than this many is committed only every `manyRangesMs`. */
 const manyRanges = 500;
 const manyRangesMs = 4_000;
-/** The most letters in one transaction, and their length. */
+/** The limits on the number and the total length of the dead letters in one transaction. */
 const maxDeadLetters = 100;
 const maxDeadLetterChars = 256 << 10;
 
@@ -43,11 +44,13 @@ export class PoolCommitter {
   readonly #commits: Commits;
   readonly #onCommitted: () => void;
   readonly #condition = new Condition();
+  /** The partitions that have progress which is not committed yet. */
   readonly #changed = new Set<CommitSource>();
-  /** Those whose commit cannot wait, and those who wait for it. */
+  /** The partitions whose commit must not be delayed. `#waiters` has the callers of `commitAndWait`. */
   #urgent = new Set<CommitSource>();
   readonly #waiters: (() => void)[] = [];
   readonly #deadLetters: DeadLetter[] = [];
+  /** The total length of the waiting dead letters. */
   #dueChars = 0;
   #closed = false;
   readonly #loop: Promise<void>;
@@ -59,31 +62,31 @@ export class PoolCommitter {
     this.#loop = this.#commitLoop();
   }
 
-  /** More letters wait than a few transactions can take. They have their records' content, so they must not pile up. */
+  /** True if more dead letters wait than a few transactions can take. They hold their records' content, so they must not pile up. */
   get isBehind(): boolean {
     return this.#dueChars > 4 * maxDeadLetterChars;
   }
 
-  /** Call it when nobody waits for a commit any more. */
+  /** Ends the commit loop. Call it only when no partition waits for a commit any more. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#condition.notify();
     await this.#loop;
   }
 
-  /** Commits a partition's progress in a moment. */
+  /** Commits a partition's progress after a short delay. */
   commitSoon(source: CommitSource): void {
     this.#changed.add(source);
     this.#condition.notify();
   }
 
-  /** Commits a partition's progress without a pause. */
+  /** Commits a partition's progress without that delay. */
   commitNow(source: CommitSource): void {
     this.#urgent.add(source);
     this.#condition.notify();
   }
 
-  /** Like `hurry`, but it waits for the commit. */
+  /** Like `commitNow`, but waits for the commit. */
   commitAndWait(source: CommitSource): Promise<void> {
     this.commitNow(source);
     return new Promise((resolve) => this.#waiters.push(resolve));
@@ -114,7 +117,7 @@ export class PoolCommitter {
       } catch (error) {
         this.#job.fail(error);
       }
-      for (const { complete } of deadLetters) complete(false); // unless it has ended
+      for (const { complete } of deadLetters) complete(false); // no effect on those that have completed
       for (const resolve of waiters) resolve();
       this.#onCommitted();
     }
@@ -134,7 +137,10 @@ export class PoolCommitter {
     }
   }
 
-  /** Returns as many letters as one transaction can take. Servers before 0.8 do not list letters that were stored together. */
+  /**
+   * Removes and returns as many dead letters as one transaction can take. For a server before 0.8 that is one, because it does
+   * not list dead letters that were stored together.
+   */
   #takeDeadLetters(): DeadLetter[] {
     const most = this.#job.maxDoneRanges === undefined ? 1 : maxDeadLetters;
     let [count, chars] = [0, 0];
@@ -148,8 +154,8 @@ export class PoolCommitter {
   }
 
   /**
-   * Stores a partition's letters together with a commit of just their offsets. The server takes that only while none of them
-   * is done, so there is never a second letter, and after any failure the letters can be tried one by one.
+   * Stores a partition's dead letters together with a commit of just their offsets. The server accepts that only while none of
+   * those offsets is done. So no record gets a second dead letter, and after any failure they can safely be tried one by one.
    */
   async #commitDeadLetters({ lease }: CommitSource, deadLetters: DeadLetter[]): Promise<void> {
     const together =
@@ -157,17 +163,18 @@ export class PoolCommitter {
     for (const deadLetter of deadLetters) deadLetter.complete(together || (await this.#commitAlone(deadLetter)));
   }
 
+  /** Stores one dead letter with a transaction of its own, and returns whether it is stored. */
   async #commitAlone(deadLetter: DeadLetter): Promise<boolean> {
     const { lease, window } = deadLetter.source;
     if (lease.lost) return false;
     try {
       if (!(await storeFirstAcceptedVariant(deadLetter.variants, (variants) => this.#commits.transact([toCommit(lease, [{ ...deadLetter, variants }])])))) return true;
     } catch (error) {
-      // If the server has refused the ranges of the progress, it has no room for this one either.
+      // If the server has refused to store the partition's done ranges, it has no space for this offset's range either.
       const crowded = lease.committed?.done.length === 0 && window.progress().done.length > 0;
       if (!(crowded && hasCode(error, "invalid-argument"))) throw error;
     }
-    // The letter of a record that is erased is refused as fenced too. Only the position shows what has happened.
+    // The dead letter of an erased record is refused as fenced too, so only the consumer's position shows what has happened.
     return this.#commits.isDone(lease, deadLetter.offset);
   }
 }
@@ -175,7 +182,7 @@ export class PoolCommitter {
 const isNew = ({ nextOffset, done }: Progress, committed: Progress | undefined): boolean =>
   nextOffset !== committed?.nextOffset || changedSince(done, committed.done).length > 0;
 
-/** Returns the first forms of letters, with a commit that leaves the position where it is. */
+/** Returns a commit with the first variant of each dead letter. It marks their offsets as done, and does not move the position. */
 function toCommit(lease: PartitionLease, deadLetters: DeadLetter[]): CommitWithRecords {
   const done = deadLetters.map(({ offset }): Range => [offset, offset]).sort(([a], [b]) => a - b);
   return { lease, nextOffset: lease.position, done, records: deadLetters.flatMap(({ variants }) => variants.slice(0, 1)) };

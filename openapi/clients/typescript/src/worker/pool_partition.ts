@@ -1,4 +1,5 @@
-// A partition that is held with a concurrency above 1: reading ahead, and the attempts of its records.
+// One leased partition of a concurrent worker. It reads ahead, calls the handler for the records that its window allows, and
+// retries those that fail.
 import { blamesProducer } from "../errors.js";
 import { decodeCopy, keyByteString, type Outgoing } from "../record.js";
 import { onAbort, reasonOf } from "../runtime/abort.js";
@@ -12,29 +13,29 @@ import type { CommitSource, PoolCommitter } from "./pool_commits.js";
 import { parseRanges } from "./ranges.js";
 import { type Taken, Window } from "./window.js";
 
-/** What a partition needs from the worker that holds it. */
+/** What a partition needs from its worker's dispatcher. */
 export interface PoolContext {
   job: Job;
   claims: Claims;
   committer: PoolCommitter;
-  /** Says that a record may be ready to start. */
+  /** Starts calls if there are free permits. A partition calls it whenever a record may have become ready. */
   startReadyCalls(): void;
-  /** Returns a number that stands for a record key. */
+  /** Hashes a record key. */
   hash(key: string): number;
 }
 
-/** An attempt that is under way. */
+/** A handler call in flight. */
 export interface Call {
-  /** What it blocks: the hash of its key, or else its offset as a negative number. */
+  /** Calls with the same id must not overlap. It is the hash of the record key, or without a key the offset as a negative number. */
   id: string | number;
   retry: boolean;
   began: number;
   ended: Promise<void>;
 }
 
-/** The time between two attempts while the window is braked. */
+/** The time between two attempts while the window is braked, which means that its circuit breaker is open. */
 const brakeMs = 1_000;
-/** The pause after a page of up to 1 MiB that was read only to find new records, which makes 16 MiB a second. */
+/** The pause after a page that was read only to find newer records. A page has up to 1 MiB, so this allows 16 MiB a second. */
 const waryMs = 64;
 /** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
 const nextReadDelayMs = 20;
@@ -44,28 +45,28 @@ export class PoolPartition implements CommitSource {
   readonly window: Window;
   readonly pages: PageCache;
   readonly calls = new Set<Call>();
-  /** When it was claimed, until its first call begins. */
+  /** When the partition was claimed. It is undefined once its first call has begun. */
   unstartedSince: number | undefined = performance.now();
   uncommitted = 0;
   committedAt = 0;
-  /** It starts nothing more, and is given back when its calls have ended. */
+  /** If true, the partition starts no more calls, and is released when its running calls have ended. */
   draining = false;
   readonly #pool: PoolContext;
   readonly #condition = new Condition();
-  /** Aborted when the worker stops, the lease is lost, or the partition is given back. */
+  /** Aborted when the worker stops, the lease is lost, or the partition is released. */
   readonly #leaving = new AbortController();
-  /** The calls that this worker began under leases of this partition which it has lost, by their `id`. */
+  /** The calls that are still running from earlier, lost leases of this partition, by their `id`. */
   readonly #oldCalls = new Map<string | number, Promise<void>>();
-  /** The dead letters that are not stored yet. */
+  /** The number of dead letters that are not stored yet. */
   #pendingDeadLetters = 0;
-  /** The read that is under way, unless it waits for new records. */
+  /** The read in flight, unless that is a long poll. */
   #reading: Promise<unknown> | undefined;
   #atEnd = false;
-  /** It was read to the end of a closed topic. */
+  /** True once the partition has been read to the end of a closed topic. */
   #closed = false;
   #lastStart = -Infinity;
   #brakeTimer = false;
-  /** Records that retention has deleted, and that have not been reported. */
+  /** The number of records that retention has deleted, and that have not been reported yet. */
   #trimmed = 0;
 
   constructor(pool: PoolContext, { lease, claim, atEnd }: LeaseGrant, oldCalls: Call[]) {
@@ -86,22 +87,22 @@ export class PoolPartition implements CommitSource {
     return this.#leaving.signal.aborted;
   }
 
-  /** It has no open record, and none to read. */
+  /** True if the partition has no open record, and none to read. */
   get idle(): boolean {
     return this.#atEnd && this.window.length === 0;
   }
 
-  /** It has work, and goes on with it. */
+  /** True if the partition has work, and is neither being drained nor released. */
   get active(): boolean {
     return !this.idle && !this.draining && !this.leaving;
   }
 
-  /** All of its open records wait for others, and it looks for one that can start. */
+  /** True if all open records wait for others, and the partition is reading ahead to find one that can start. */
   get readsPastRun(): boolean {
     return this.#reading !== undefined && !this.window.canTake(true);
   }
 
-  /** Holds the partition until it is given back, and its calls have ended. */
+  /** Works on the partition until it is released, and its calls have ended. */
   async run(): Promise<void> {
     const { job, claims, committer } = this.#pool;
     const { lease, calls } = this;
@@ -112,7 +113,7 @@ export class PoolPartition implements CommitSource {
     await this.#condition.waitUntil(() => lease.lost !== undefined || (isQuiet() && isDone()));
     this.leave();
     unlisten();
-    await this.#condition.waitUntil(() => lease.lost !== undefined || isQuiet()); // a record may have started while this task woke up
+    await this.#condition.waitUntil(() => lease.lost !== undefined || isQuiet()); // a call may have started before this function resumed
     if (!lease.lost) await committer.commitAndWait(this);
     try {
       claims.endLease(lease, this.uncommitted > 0 || !isQuiet());
@@ -128,7 +129,7 @@ export class PoolPartition implements CommitSource {
       const taken = this.window.take(mayRetry) as Taken;
       const id = taken.key ?? -1 - taken.offset;
       const oldCall = this.#oldCalls.get(id);
-      this.#condition.notify(); // it may have been the last that was ready
+      this.#condition.notify(); // the read loop may need to fetch more, if that was the last ready record
       if (!oldCall) return this.#call(taken, id);
       this.window.postpone(taken.offset);
       oldCall.then(() => this.#wake(taken.offset));
@@ -136,13 +137,13 @@ export class PoolPartition implements CommitSource {
     return undefined;
   }
 
-  /** Begins a drain, or calls it off. */
+  /** Begins or cancels a drain. */
   drain(draining: boolean): void {
     this.draining = draining;
     this.#condition.notify();
   }
 
-  /** Starts nothing more, and gives the partition back when its calls have ended. */
+  /** Starts no more calls, and releases the partition when its running calls have ended. Unlike a drain, this cannot be cancelled. */
   leave(): void {
     this.#leaving.abort();
     this.#condition.notify();
@@ -182,10 +183,10 @@ export class PoolPartition implements CommitSource {
       this.uncommitted++;
     } else {
       if (offset < this.pages.earliest) this.#trimmed++;
-      this.#lastStart = -Infinity; // that was no attempt
+      this.#lastStart = -Infinity; // the handler was not called, so the next record need not wait for the circuit breaker
     }
     this.window.finish(offset, record !== undefined);
-    if (this.uncommitted >= job.maxRecords / 2) committer.commitNow(this); // before the bound holds up any record
+    if (this.uncommitted >= job.maxRecords / 2) committer.commitNow(this); // commit before `maxRecords` holds up any record
     else committer.commitSoon(this);
   }
 
@@ -193,25 +194,26 @@ export class PoolPartition implements CommitSource {
     const { job, committer } = this.#pool;
     const { offset } = record;
     this.window.fail(offset);
-    this.drain(false); // the next holder would count from 1 again, so a slow call that fails would never become a letter
+    this.drain(false); // the next worker would count attempts from 1, so a slow failing call would never become a dead letter
     if (this.#reading && this.window.isHopeless(offset)) await this.#reading; // only then is it known whether the window is full
     const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
     const { delayMs, variants } = countFailure(job, failure);
     if (!variants) return this.#retryLater(offset, delayMs, error);
     const stored = this.#giveUp(failure, variants, delayMs);
-    if (committer.isBehind) await stored; // otherwise its place is free for another record meanwhile
+    if (committer.isBehind) await stored; // otherwise another record can use this permit meanwhile
   }
 
   #retryLater(offset: number, delayMs: number, error: unknown): void {
     const isProducerError = blamesProducer(error);
     this.#after(delayMs, () => {
-      // A braked window starts all untried records, one a second, before any retry. With a backlog, a worker whose producer is
-      // fenced would keep its partitions for hours, because only a second attempt stops it.
+      // While the circuit breaker is open, all untried records go before any retry, at one a second. Only a second attempt stops
+      // a worker whose producer is fenced, so with a backlog it would keep its partitions for hours.
       if (isProducerError) this.window.unbrake();
       this.#wake(offset);
     });
   }
 
+  /** Stores a record's dead letter. If that fails, the record is retried after `delayMs`. */
   async #giveUp(failure: Failure, variants: Outgoing[], delayMs: number): Promise<void> {
     const { job, committer, startReadyCalls } = this.#pool;
     const { offset } = failure.record;
@@ -231,7 +233,7 @@ export class PoolPartition implements CommitSource {
     this.#pool.startReadyCalls();
   }
 
-  /** Reads on while the window has room, and needs records: none is ready, or the newest should be a new one. */
+  /** Reads ahead while the window has space and needs records. It needs them if none is ready, or if it is wary after a failure. */
   async #readLoop(): Promise<void> {
     const { window, pages } = this;
     const { committer, startReadyCalls } = this.#pool;
@@ -242,7 +244,7 @@ export class PoolPartition implements CommitSource {
       if (this.leaving) return;
       const [kept, { position }] = [pages.find(window.next), window];
       const fits = this.#add(kept ?? pages.keep(await this.#read()));
-      if (window.position !== position && window.length === 0) committer.commitSoon(this); // it has passed erased records
+      if (window.position !== position && window.length === 0) committer.commitSoon(this); // it has skipped erased records
       this.#condition.notify();
       startReadyCalls();
       const { length } = window;
@@ -276,6 +278,7 @@ export class PoolPartition implements CommitSource {
     return fits;
   }
 
+  /** Tells whether the open circuit breaker delays the next attempt. If so, it sets a timer that tries again. */
   #waitsForBrake(): boolean {
     const waitMs = this.window.braked ? this.#lastStart + brakeMs - performance.now() : 0;
     if (waitMs > 0 && !this.#brakeTimer) {
@@ -288,13 +291,14 @@ export class PoolPartition implements CommitSource {
     return waitMs > 0;
   }
 
-  /** Runs an action later, unless the partition is being left by then. */
+  /** Runs an action after a delay, unless the partition is being released by then. */
   #after(ms: number, action: () => void): void {
     pause(ms, this.#leaving.signal).then(() => this.leaving || action());
   }
 
+  /** Stops all workers with an error, unless that error is expected. */
   #failWith(error: unknown): void {
-    if (this.leaving && error === reasonOf(this.#leaving.signal)) return; // a read that is no longer needed
-    if (!isTopicChange(error)) this.#pool.job.fail(error); // a change has only ended the lease
+    if (this.leaving && error === reasonOf(this.#leaving.signal)) return; // an aborted read that is no longer needed
+    if (!isTopicChange(error)) this.#pool.job.fail(error); // a change of the topic only ends the lease
   }
 }

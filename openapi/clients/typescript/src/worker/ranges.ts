@@ -1,6 +1,6 @@
-// The offsets that are done ahead of a position.
+// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
 
-/** Offsets from the first to the last, both included. Lists of them ascend. */
+/** The offsets from `first` to `last`, both included. Lists of ranges are in ascending order. */
 export type Range = [first: number, last: number];
 
 /** What a commit says: all offsets before `nextOffset` are done, and so are those in `done`. */
@@ -9,7 +9,7 @@ export interface Progress {
   done: Range[];
 }
 
-/** Reads a text such as "12-40,42". */
+/** Parses a text such as "12-40,42". */
 export function parseRanges(text = ""): Range[] {
   return (text ? text.split(",") : []).map((range) => {
     const [first, last = first] = range.split("-");
@@ -19,7 +19,10 @@ export function parseRanges(text = ""): Range[] {
 
 export const formatRanges = (ranges: Range[]): string => ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join();
 
-/** Returns the index of the first item for which `isReached` holds, as it must for all later ones; or else the length. */
+/**
+ * Returns the index of the first item for which `isReached` holds, or the length if there is none. This is a binary search, so
+ * `isReached` must also hold for all later items.
+ */
 export function search<T>(items: T[], isReached: (item: T) => boolean): number {
   let [low, high] = [0, items.length];
   while (low < high) {
@@ -36,5 +39,5 @@ export function covers(ranges: Range[], first: number, last = first): boolean {
   return range !== undefined && range[0] <= first;
 }
 
-/** Returns the ranges that are new or have grown. They stay whole, so they are never more than the server takes. */
+/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
 export const changedSince = (ranges: Range[], earlier: Range[] = []): Range[] => ranges.filter(([first, last]) => !covers(earlier, first, last));

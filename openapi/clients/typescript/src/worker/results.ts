@@ -1,4 +1,4 @@
-// How a serial worker commits a round with its results, and finds the record to blame if the server refuses them.
+// Commits a serial worker's round together with its results. If the server refuses them, this finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import type { PartitionLease } from "./claim.js";
@@ -7,21 +7,22 @@ import type { Job } from "./job.js";
 import type { RecordPage } from "./pages.js";
 import { splitForTransactions } from "./transaction_size.js";
 
-/** A page on its way through a round. Its records are removed as they are committed. */
+/** A page of one partition, with the results of its handler calls. Its records are removed as they are committed. */
 export interface HandlerBatch {
   lease: PartitionLease;
   page: RecordPage;
-  /** Of each record that is done and not committed. */
+  /** The results of each record that is handled and not committed yet. */
   results: Outgoing[][];
-  /** Why the record after those has failed. Anything can be thrown, even undefined. */
+  /** The error of the record after those. It is wrapped, because anything can be thrown, even undefined. */
   failure?: { error: unknown };
   /** How often the page's first record has failed. */
   failures: number;
 }
 
 /**
- * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
- * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
+ * Commits a round with as few requests as the server's limits allow. If the server refuses the results of a single record, and
+ * there is a dead-letter topic, that counts as a failed attempt. Without that topic no retry could help, so the refusal is
+ * thrown.
  */
 export async function commitRound(job: Job, commits: Commits, round: HandlerBatch[]): Promise<void> {
   const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
@@ -36,7 +37,7 @@ export async function commitRound(job: Job, commits: Commits, round: HandlerBatc
   }
 }
 
-/** Commits turns together. After a refusal, it leaves out the turn that is to blame, or else looks for it by halving. */
+/** Commits several batches together. After a refusal, it leaves out the fenced batches, or else bisects to find the one to blame. */
 async function commitBatches(job: Job, commits: Commits, all: HandlerBatch[]): Promise<void> {
   let batches = all;
   for (let refusals = 1; batches.length > 1; refusals++) {
@@ -52,7 +53,7 @@ async function commitBatches(job: Job, commits: Commits, all: HandlerBatch[]): P
   if (batches[0]) await commitBatch(job, commits, batches[0], [batches[0].results.length]);
 }
 
-/** Commits a turn in order, with `counts` records in each transaction. */
+/** Commits a batch in order. `counts` has the number of records for each transaction. */
 async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, counts: number[]): Promise<void> {
   try {
     for (const count of counts) await commitInHalves(commits, batch, count);
@@ -68,12 +69,15 @@ async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, coun
 const blamesResultTopic = (error: unknown): boolean =>
   hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
 
-/** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
+/**
+ * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
+ * that record is then the batch's first.
+ */
 export async function commitInHalves(commits: Commits, batch: HandlerBatch, count: number): Promise<void> {
   if (batch.lease.lost) return;
   try {
     const failure = await commit(commits, [batch], count);
-    if (failure) batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still under way
+    if (failure) batch.lease.markLost(failure); // the next claim shows what is committed, and fences attempts that are still in flight
   } catch (error) {
     if (count <= 1) throw error;
     const half = count >> 1;
@@ -82,16 +86,16 @@ export async function commitInHalves(commits: Commits, batch: HandlerBatch, coun
   }
 }
 
-/** Returns the server's refusal, if any. */
+/** Commits batches with one request, and returns the server's refusal, if any. */
 async function commitTogether(commits: Commits, batches: HandlerBatch[]): Promise<OncelogError | undefined> {
   const failure = await commit(commits, batches, Infinity).catch((error) => (isRefusal(error) ? error : Promise.reject(error)));
   if (isRefusal(failure)) return failure;
-  // It may yet be stored, so smaller transactions could store the same results again.
+  // The outcome is unknown, so retrying with smaller transactions could store the same results twice.
   if (failure) for (const { lease } of batches) lease.markLost(failure);
   return undefined;
 }
 
-/** Commits up to `count` records of each turn. Returns the error of a transaction that a new claim would fix. */
+/** Commits up to `count` records of each batch. If the transaction fails in a way that a new claim would fix, it returns the error. */
 async function commit(commits: Commits, batches: HandlerBatch[], count: number): Promise<Error | undefined> {
   const partitionCommits = batches.map(({ lease, page, results }): CommitWithRecords => {
     const included = results.slice(0, count);

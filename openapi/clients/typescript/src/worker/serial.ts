@@ -1,7 +1,7 @@
-// The loop of a worker that handles one record at a time, in the order of its partition.
+// The main loop of a worker that handles one record at a time, in the order of its partition.
 //
-// It claims, runs a round with the pages that have come, and makes the retries that are due, always in turn, so that
-// none of the three can starve another. A round ends with one commit for all of its pages.
+// Each iteration claims partitions, runs a round with the pages that have arrived, and makes the retries that are due. That fixed
+// order keeps any of the three from starving another. A round ends with one commit for all of its pages.
 import { OncelogError } from "../errors.js";
 import { onAbort } from "../runtime/abort.js";
 import { Claims, claimWaitMs, type PartitionLease } from "./claim.js";
@@ -21,7 +21,7 @@ export class SerialDispatcher {
   readonly #commits: Commits;
   readonly #inbox: Inbox;
   readonly #condition = new Condition();
-  /** The turns whose first record has failed, each with the time of its next attempt. */
+  /** The batches whose first record has failed, each with the time of its next attempt. */
   readonly #failing = new Map<HandlerBatch, number>();
 
   constructor(job: Job, name: string) {
@@ -58,6 +58,7 @@ export class SerialDispatcher {
     }
   }
 
+  /** Drops the idle partitions that may no longer be kept, and the failing ones that keep other leases from being released. */
   #dropUnwanted(): void {
     this.#inbox.reviewKept();
     for (const batch of this.#failing.keys()) {
@@ -67,7 +68,7 @@ export class SerialDispatcher {
     }
   }
 
-  /** Makes sure that a claim is under way, and waits for a page, the end of the claim, or the time of the next retry. */
+  /** Makes sure that a claim is in flight, and waits for a page, the end of the claim, or the time of the next retry. */
   async #awaitWork(): Promise<void> {
     const inbox = this.#inbox;
     // One claim can bring the pages for several rounds. A claim before each round would then make them pile up.
@@ -76,17 +77,18 @@ export class SerialDispatcher {
     const hasNews = () => this.#job.stop.aborted || inbox.hasPages || !inbox.isClaiming;
     const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
     if (inbox.isClaiming) return this.#condition.waitUntil(hasNews, msToRetry);
-    // A retry waits for the answer to a new claim. A partition that came during a slow retry would be given back each time.
+    // A retry waits for the response to a new claim. Otherwise a partition that always arrived during a slow retry would be
+    // released each time.
     void inbox.claim(Math.round(Math.min(claimWaitMs, msToRetry)));
     return this.#condition.waitUntil(hasNews);
   }
 
-  /** Tries a failed record again, unless it has been erased or trimmed: no handler or dead letter may get it then. */
+  /** Retries a failed record. It reads the record first, because no handler or dead letter may get one that was erased or trimmed. */
   async #retry(batch: HandlerBatch): Promise<void> {
     const { lease, page } = batch;
     this.#failing.delete(batch);
     const from = page.nextOffset - 1;
-    const now = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => {}); // then it is tried as usual
+    const now = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => {}); // if the read fails, the record is retried as usual
     if (now?.trimmed) return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
 
     if (now && now.nextOffset > from && now.records[0]?.offset !== from) page.records = [];
@@ -94,27 +96,27 @@ export class SerialDispatcher {
     await this.#runRound(() => batches.pop());
   }
 
-  /** Handles the pages that `next` returns, and commits them. */
+  /** Handles the batches that `next` returns, and commits them. */
   async #runRound(next: () => HandlerBatch | undefined): Promise<void> {
     const began = performance.now();
     const round = new Round(this.#job, this.#claims.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
     const busy = setInterval(() => this.#inbox.releaseAll(), busyMs);
     const batches = await round.run(next).finally(() => clearInterval(busy));
     const quick = performance.now() - began < busyMs;
-    if (!quick) this.#inbox.releaseAll(); // a handler that never awaits has kept the timer from doing so
+    if (!quick) this.#inbox.releaseAll(); // a handler that never awaits has kept the timer above from firing
 
     await commitRound(this.#job, this.#commits, batches);
     await this.#keepOrDrop(batches, quick);
   }
 
-  /** The call may never end, so the partitions that came before it in the round must not wait for it. */
+  /** Commits while a slow call is running. That call may never end, so the round's earlier partitions must not wait for it. */
   async #commitDuringSlowCall(finished: HandlerBatch[], current: HandlerBatch): Promise<void> {
     await commitRound(this.#job, this.#commits, [...finished, current]);
     await this.#keepOrDrop(finished, false);
     this.#claims.releaseDropped();
   }
 
-  /** Decides what becomes of the partitions of turns that have been committed. */
+  /** Decides for each committed batch whether its partition is kept, dropped, or waits for a retry. */
   async #keepOrDrop(batches: HandlerBatch[], quick: boolean): Promise<void> {
     for (const batch of batches) {
       const { lease, page, failure } = batch;
@@ -126,7 +128,7 @@ export class SerialDispatcher {
     }
   }
 
-  /** Counts a failure of a turn's first record. */
+  /** Handles a failure of a batch's first record: it schedules a retry, or stores a dead letter after the last attempt. */
   async #retryLaterOrGiveUp({ lease, page, failures }: HandlerBatch, error: unknown): Promise<void> {
     const [record] = page.records;
     if (!record) return this.#claims.drop(lease);
@@ -142,7 +144,10 @@ export class SerialDispatcher {
   }
 }
 
-/** If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored. */
+/**
+ * Tells whether a record is committed. If the server has forgotten a transaction, it refuses the retry, but the position in that
+ * refusal shows that the transaction is stored.
+ */
 function isCommitted({ lost, position }: PartitionLease, offset: number): boolean {
   if (lost instanceof OncelogError && lost.code === "offset-behind") return lost.problem?.nextOffset === offset + 1;
   return position > offset;

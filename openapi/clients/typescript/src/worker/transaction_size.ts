@@ -1,5 +1,5 @@
-// Divides a worker's results among transactions beforehand. The server would refuse one that exceeds its limits, and a
-// refused transaction fails its health check.
+// Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
+// limits, and a refused transaction fails the server's health check.
 import { type Outgoing, route } from "../record.js";
 import type { TopicMetadata } from "../topics.js";
 import type { Job } from "./job.js";
@@ -7,12 +7,12 @@ import type { Job } from "./job.js";
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
 export const maxCommits = 1_000;
-/** The size limit for a transaction's results. It leaves room for the commits within nginx's default limit of 1 MiB. */
+/** The size limit for a transaction's results. It leaves space for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
 
 type TopicLimits = Pick<TopicMetadata, "partitions" | "maxBatchBytes">;
 
-/** For a topic whose lookup has failed. The transaction reports the error. */
+/** The limits that are assumed for a topic whose lookup has failed. The transaction then reports the error. */
 const assumedLimits: TopicLimits = { partitions: 2 ** 31, maxBatchBytes: maxBytes };
 
 /** What one result takes up in a transaction. */
@@ -31,7 +31,7 @@ interface Source {
 /** Sources that fit into one transaction, or a single source with the number of its records in each of several transactions. */
 export type Group<T> = { together: T[] } | { alone: T; counts: number[] };
 
-/** No source is in two groups, so the groups can be committed in parallel. */
+/** Divides sources into groups that keep to the limits. No source is in two groups, so the groups can be committed in parallel. */
 export async function splitForTransactions<T extends Source>(job: Job, sources: T[]): Promise<Group<T>[]> {
   const records: Outgoing[] = [];
   for (const { results } of sources) for (const sent of results) for (const record of sent) records.push(record);
@@ -60,10 +60,13 @@ async function lookUpLimits({ topics, stop }: Job, records: Outgoing[]): Promise
   return limits;
 }
 
-/** Saves measuring each record in the usual case of small results for few partitions. */
+/**
+ * Tells whether records fit into one transaction, whichever partitions they go to. That saves measuring each record in the usual
+ * case of small results for few partitions.
+ */
 function fitsHoweverRouted(records: Outgoing[], limits: TopicLimits[]): boolean {
   const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
-  const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // in UTF-8
+  const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // UTF-8 needs up to 3 bytes for each character
   const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
   return isSmall && Math.min(partitions, records.length) <= maxDestinations;
 }

@@ -1,4 +1,4 @@
-// Workers: they call a handler for each record of a consumer, and commit what is done. This file starts them.
+// Starts the workers of `work` and `transform`. A worker calls a handler for each record of a consumer, and commits what is done.
 import { invalid } from "../errors.js";
 import { randomName } from "../json.js";
 import { fetchLimits } from "../limits.js";
@@ -17,7 +17,7 @@ import { SerialDispatcher } from "./serial.js";
 
 const maxConcurrency = 256;
 
-/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
+/** Runs workers until they are stopped, have finished a closed topic, or fail permanently. */
 export async function runWorkers(
   target: Pick<Job, "server" | "writer" | "topics" | "topic" | "consumer"> & { transforms: boolean },
   handle: Handle,
@@ -87,7 +87,7 @@ function checkConcurrency(concurrency: number, workers: number, transforms: bool
   if (workers > 1) throw invalid("concurrency cannot be combined with several workers; it already covers all partitions");
 }
 
-/** Asks the server what the workers have to know before their first claim. */
+/** Fetches the server's capabilities and checks the dead-letter topic, before the workers' first claim. */
 async function prepare(job: Job, transforms: boolean): Promise<void> {
   const { server, claim, stop } = job;
   const { concurrency = 1, deadLetterTopic } = job.options;
@@ -95,8 +95,8 @@ async function prepare(job: Job, transforms: boolean): Promise<void> {
     if (deadLetterTopic !== undefined) await checkDeadLetterTopic(server, deadLetterTopic, stop);
     const limits = await fetchLimits(server, Infinity, stop);
     if (concurrency > 1) limits.require("done", "concurrency", "0.7");
-    // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
-    // Every server that releases by generation accepts it.
+    // A gateway cannot close topics, but needs this field too: only with it does it split up a crashed worker's partitions. Every
+    // server that releases by generation accepts the field.
     if (limits.closesTopics || limits.releasesByGeneration) claim.untilClosed = true;
     job.onGateway = limits.isGateway;
     job.takesPositions = limits.takesPositions;
@@ -112,7 +112,7 @@ async function prepare(job: Job, transforms: boolean): Promise<void> {
 async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 } }: Job, transforms: boolean): Promise<void> {
   if (workers <= 1) return;
   const request = { member: "partitions", deadline: Infinity, signal: stop };
-  const described = await server.call<Schemas["Topic"]>("GET", path("topics", topic), request).catch(() => {}); // the claim says what is wrong
+  const described = await server.call<Schemas["Topic"]>("GET", path("topics", topic), request).catch(() => {}); // the claim reports any error
   if (!described || workers <= described.partitions) return;
   const { partitions } = described;
   const advice = transforms

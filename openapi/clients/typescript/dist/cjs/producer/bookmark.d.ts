@@ -1,13 +1,13 @@
-/** Where the records go that have no explicit partition. */
+/** Decides the partition of records that name none. */
 export interface Routing {
     /** The number of partitions over which keys are hashed. */
     hashOver: number;
-    /** For records without a key, and for all if `hashOver` is 1. */
+    /** The partition for records without a key. If `hashOver` is 1, it gets the records with a key too. */
     defaultPartition: number;
 }
 export interface Bookmark {
     routing: Routing;
-    /** undefined if it has none that this client can compute. */
+    /** It is undefined if the bookmark has no checksum that this client can compute. */
     checksum: number | undefined;
 }
 export declare function formatBookmark({ hashOver, defaultPartition }: Routing, checksum: number): string;

@@ -1,26 +1,30 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.SendBuffer = void 0;
-// The records that `send` has taken and that have no outcome yet: how much they hold, and who waits for them.
+// The send buffer tracks the records that `send` has accepted until each is stored or has failed. It bounds their memory, and
+// lets `flush` wait for them.
 const errors_js_1 = require("../errors.js");
 const process_js_1 = require("../runtime/process.js");
-/** About what a record holds besides its text, so that tiny records are bounded too. */
+/** The approximate memory that a record needs besides its JSON. Counting it bounds the number of tiny records too. */
 const overheadBytes = 256;
-/** A full backlog that has not moved for so many ticks is stalled. A program that blocks the event loop causes only one. */
+/**
+ * A full buffer counts as stalled if no record has completed for this many timer ticks. Ticks are counted instead of time,
+ * because a program that blocks the event loop for long causes only one tick.
+ */
 const stallTicks = 10;
 const tickMs = 100;
 const sizeOf = (record) => record.json.length + overheadBytes;
 class SendBuffer {
     #server;
     #maxBytes;
-    /** The number of records, by topic. */
+    /** The number of pending records, by topic. */
     #counts = new Map();
     #waiters = new Set();
     #bytes = 0;
     #accepted = 0;
     /** The first error since the last flush. */
     #unreported;
-    /** The first error of each topic since it was last settled. */
+    /** The first error of each topic since the last `flushTopic` for it. */
     #firstErrors = new Map();
     #ticker;
     #ticks = 0;
@@ -32,8 +36,8 @@ class SendBuffer {
         this.#maxBytes = maxBytes;
     }
     /**
-     * Takes a record, or throws "blocked". Nothing can make a caller wait here, and a program may well send a million
-     * records before it awaits the first. So the bound holds only while the server takes none.
+     * Accepts a record, or throws "blocked". `send` cannot block its caller, and a correct program may send a million records
+     * before it awaits the first. The size limit is therefore enforced only while the server is not accepting records.
      */
     add(record) {
         const bytes = this.#bytes + sizeOf(record);
@@ -61,13 +65,13 @@ class SendBuffer {
             if (!covers(waiter, pending))
                 continue;
             waiter.errors.push(error);
-            // A flush throws the error. Otherwise it would end the program as an unhandled rejection, although it is caught.
+            // The flush throws this error to the program. The record's own promise must not also end it with an unhandled rejection.
             if (waiter.topic === undefined)
                 pending.result.catch(() => { });
         }
         this.#remove(pending);
     }
-    /** Removes and rejects the records whose deadline is before a time. The queue must have the oldest record first. */
+    /** Removes and rejects the records whose deadline is before `time`. The queue must have the oldest record first. */
     rejectOverdue(queue, time, error) {
         const firstInTime = queue.findIndex(({ deadline }) => deadline >= time);
         const overdue = queue.splice(0, firstInTime < 0 ? queue.length : firstInTime);
@@ -75,7 +79,7 @@ class SendBuffer {
             this.reject(pending, error);
         return overdue;
     }
-    /** Notes an error for the next flush, and for whoever closes the topic. */
+    /** Remembers an error for the next `flush`, and for the next `flushTopic` of its topic. */
     noteError(topic, error) {
         this.#unreported ??= { error };
         if ((0, errors_js_1.hasCode)(error, "topic-closed"))
@@ -83,7 +87,10 @@ class SendBuffer {
         else if (!this.#firstErrors.has(topic))
             this.#firstErrors.set(topic, error);
     }
-    /** Waits for the records that were sent to a topic so far. Returns their errors, after the topic's first since the last call. */
+    /**
+     * Waits for the records that were sent to a topic so far, and returns their errors. If any of the topic's records has failed
+     * since the last call, the earliest such error comes first.
+     */
     async flushTopic(topic) {
         const errors = await this.#waitForRecords(topic);
         if (this.#firstErrors.has(topic))
@@ -106,7 +113,7 @@ class SendBuffer {
     async flush() {
         const errors = await this.#waitForRecords();
         if (this.#unreported)
-            errors.unshift(this.#unreported.error); // a flush at the same time may have taken it
+            errors.unshift(this.#unreported.error); // a concurrent flush may have cleared it
         this.#unreported = undefined;
         if (errors.length > 0)
             throw errors[0];
@@ -134,7 +141,7 @@ class SendBuffer {
             waiter.end();
         }
     }
-    /** Throws if the server fails requests, or has been silent since the backlog became full. */
+    /** Throws "blocked" if requests are failing, or if no record has completed for a while since the buffer became full. */
     #checkProgress() {
         this.#ticker ??= setInterval(() => this.#ticks++, tickMs);
         if (!this.#server.failing && this.#ticks < stallTicks)

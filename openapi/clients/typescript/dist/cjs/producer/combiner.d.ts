@@ -6,7 +6,7 @@ export interface NumberedBatch {
     partition: number;
     baseSeq: number;
     count: number;
-    /** Where and how the batch is sent alone. */
+    /** The URL and the request for sending the batch on its own. */
     url: string;
     request: Request & {
         body: string;

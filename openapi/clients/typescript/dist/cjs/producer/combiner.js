@@ -3,20 +3,23 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Combiner = void 0;
 // Sends the small batches of many partitions in one request, POST /appends.
 //
-// Combining is only another way to make a batch's first attempt. The server takes an item for the same batch as on its
-// partition's own route, so lanes number, retry and split their batches without knowing how they were first sent.
-// A request has the batches that became ready in one turn of the event loop, so none waits for another partition's response.
+// Combining is only another way to make a batch's first attempt. The server treats an item of that request exactly like a batch
+// on the partition's own route. Partition senders therefore number, retry and split their batches without knowing how they were
+// first sent.
+//
+// A request contains the batches that became ready in one iteration of the event loop, so no batch waits for another partition's
+// response.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
 const combiner_route_js_1 = require("./combiner_route.js");
 const gather_js_1 = require("./gather.js");
-/** Fewer partitions gain little from sharing a request, and so are better off without sharing its failures. */
+/** Combining starts at this many busy partitions. Fewer would gain little from one request, and would still share its failures. */
 const minBusyPartitions = 8;
 /** A larger batch is worth a request of its own. */
 const maxBatchChars = 16 << 10;
 /** Up to this size, the upload limiter does not queue a body behind large ones. */
 const maxBodyBytes = 64 << 10;
-/** The server's limit. */
+/** The server's limit on the batches in one request. */
 const maxItems = 256;
 const encoder = new TextEncoder();
 const bodyOf = (items) => `{"appends":[${items.join()}]}`;
@@ -33,7 +36,7 @@ class Combiner {
     }
     /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
     attempt(batch, mayCombine) {
-        // A batch that overtook its predecessor would arrive out of order, so the predecessor leaves first.
+        // If the partition's previous batch is still waiting here, it is sent first. Otherwise the two would arrive out of order.
         const predecessor = this.#gathered.get(batch.url);
         this.#gathered.delete(batch.url);
         predecessor?.complete(this.#sendAlone(predecessor.batch));
@@ -52,7 +55,8 @@ class Combiner {
     }
     async #gatherAndSend() {
         await (0, gather_js_1.gather)(() => this.#gathered.size, maxItems);
-        // Callers that separate events wake up would otherwise never share a request, however busy the program is.
+        // In a web server, each send comes from a separate event. Without this wait, such sends would never share a request, however
+        // busy the program is.
         if (this.#gathered.size < minBusyPartitions && this.shouldCombine())
             await (0, gather_js_1.handlePendingEvents)();
         const gathered = [...this.#gathered.values()];
@@ -88,10 +92,11 @@ class Combiner {
             complete(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
         }
     }
-    /** Gets a batch a response of its own, because the failure of a combined request may concern another batch, or the route. */
+    /** Sends a batch again on its own, because the failure of a combined request may concern only another batch, or the route. */
     async #resendAlone(batch, combinedOutcome) {
         const result = await this.#sendAlone(batch);
-        // After "not-applied", the lane may send the records under new numbers, although the combined request has stored them.
+        // This refusal says nothing about the combined request, which may have stored the batch. If the outcome stayed "not-applied",
+        // the sender could store the records again under new sequence numbers.
         if ("error" in result && (0, errors_js_1.isRefusal)(result.error) && !(0, server_js_1.blamesARecord)(result.error))
             result.error.outcome = combinedOutcome;
         return result;
@@ -151,13 +156,13 @@ function needsBackoff(error) {
 }
 /** Tells whether the error of a combined request shows that the item at an index was not stored. */
 function provesNotApplied(error, index) {
-    // A status alone proves nothing. Even 413 may be the server's verdict on one item, with a body that a proxy has replaced.
+    // A status alone proves nothing. Even a 413 may be the server's refusal of one item, with a body that a proxy has replaced.
     if (!(error instanceof errors_js_1.OncelogError) || error.code === "foreign-answer")
         return false;
     const refused = error.problem?.errors;
     return error.outcome === "not-applied" || (Array.isArray(refused) && refused.some((item) => item?.pointer === `/appends/${index}`));
 }
-/** Each batch needs an error of its own, because its retries change the outcome. */
+/** Copies the error of a combined request for one of its batches. Each needs its own copy, because its retries change the outcome. */
 function copyWithOutcome({ code, message, retryable, status, problem }, outcome) {
     const ownProblem = problem && { ...problem, outcome };
     delete ownProblem?.errors; // they point into the combined request

@@ -1,6 +1,7 @@
 /**
- * Waits while callers keep adding to a collection in this turn of the event loop, or until its `size` is `enough`. Otherwise
- * the first addition would be sent alone. It uses no timer, which would add a delay, and never fires under a test's fake timers.
+ * Waits while callers keep adding to a collection in this iteration of the event loop, or until its `size` is `enough`. Otherwise
+ * the first addition would be sent alone. It uses no timer, because that would add a delay, and would never fire under a test's
+ * fake timers.
  */
 export declare function gather(size: () => number, enough: number): Promise<void>;
 /**

@@ -3,13 +3,13 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.IdPool = void 0;
 // The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
 //
-// A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call borrows an id
-// from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
-// gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
+// A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call reserves an id from a
+// small pool, and sends its record with the id's next epoch and sequence 0. The record thus depends on no earlier call. If the
+// call gives up and its request arrives late, the server either stores it, or has already seen a higher epoch and refuses it.
 //
-// The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition. While calls
-// wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key instead if its
-// partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
+// The server tracks epochs for each partition, so an id can serve one call at a time in every partition. While calls wait for an
+// id, the pool grows by one id at a time. A call that has waited for a second falls back to a random key in three cases: no
+// append to its partition has succeeded in that time, the pool can get no more ids, or the call's deadline is near.
 const errors_js_1 = require("../errors.js");
 const producer_id_js_1 = require("./producer_id.js");
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
@@ -17,14 +17,17 @@ const usualMaxIds = 8;
 const maxIds = 64;
 /** How long a call waits for an id while no append to its partition succeeds. */
 const maxWaitMs = 1_000;
-/** The share of its time limit for which a call may wait. It needs the rest for its own request and retries. */
+/** The fraction of its time limit for which a call may wait for an id. It needs the rest for its own request and retries. */
 const maxWaitFraction = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
 /** How long the client waits before it asks for an id again. */
 const pauseAfterRefusalMs = 60_000;
 const pauseAfterFailureMs = 1_000;
-/** Tells whether a quota recovers in a second, as that of requests does. Random keys would not avoid that quota. */
+/**
+ * Tells whether an attempt has hit a quota that recovers within a second, such as the quota on requests. Random keys would not
+ * avoid that quota.
+ */
 function isBriefThrottling(attempt) {
     return "error" in attempt && (0, errors_js_1.hasCode)(attempt.error, "rate-limited") && attempt.retryAfterMs === 1_000;
 }
@@ -32,7 +35,7 @@ class IdPool {
     #server;
     #sendIds;
     #ids = new Set();
-    /** By the URL of the partition, only while calls wait in it. */
+    /** The queues by the URL of their partition. A queue exists only while calls wait in it. */
     #waiting = new Map();
     #restores = new producer_id_js_1.RestoreDetector();
     #sizeLimit = usualMaxIds;
@@ -52,7 +55,7 @@ class IdPool {
     async append(url, record, deadline, fence) {
         if (this.#restores.check())
             this.#ids.clear();
-        this.#sendIds.checkForRestore(); // otherwise a program that only appends would look idle, and lose the id for `send`
+        this.#sendIds.checkForRestore(); // or a program that only appends would look idle, and lose the id for `send`
         const reserved = this.#reserve(url) ?? (await this.#waitForId(url, deadline));
         if (!reserved)
             return undefined;
@@ -65,7 +68,7 @@ class IdPool {
         catch (error) {
             if (!(0, errors_js_1.hasAnyCode)(error, producer_id_js_1.newIdCodes))
                 throw error;
-            this.#ids.clear(); // the other ids come from the same server, or are shared with the same copy of the program
+            this.#ids.clear(); // whatever made this id unusable, such as a rollback or a copy of the program, affects the others too
             if (!(0, errors_js_1.isRefusal)(error))
                 throw error;
             return undefined;
@@ -101,7 +104,8 @@ class IdPool {
             };
             const extendOrEndWait = () => {
                 const remainingMs = Math.min(queue.lastSuccess + maxWaitMs, latestEnd) - performance.now();
-                // A pool that stays too small may never catch up, so each call would wait longer than the one before.
+                // The call keeps waiting only while the pool can grow. A pool that stays too small may never catch up, so each call would
+                // wait longer than the one before.
                 if (remainingMs > 0 && this.#growthFailure === undefined) {
                     timer = setTimeout(extendOrEndWait, remainingMs);
                     return;
@@ -163,12 +167,15 @@ class IdPool {
         }
         const issued = await this.#server.call("POST", "/producers", request, first);
         this.#growthFailure = undefined;
-        // Unlike `append`, `send` cannot work without an id. It gets the second one, before the pool can use up a quota.
+        // Unlike `append`, `send` cannot work without an id. So it gets the second id, before the pool can use up the quota on ids.
         if (this.#ids.size > 0 && this.#sendIds.offer(issued))
             return;
         this.#ids.add({ pid: issued.pid, nextEpoch: issued.epoch, busyIn: new Set() });
     }
-    /** No call fails with the error of a request for an id, because a quota or a proxy that refuses ids may still allow appends. */
+    /**
+     * Stops asking for ids for a while. No call fails with this error, because a quota or a proxy that refuses ids may still allow
+     * appends.
+     */
     #pauseGrowth(error) {
         const isRefused = error instanceof errors_js_1.OncelogError && (error.code === "rate-limited" || (error.status !== 0 && !error.retryable));
         this.#growthPausedUntil = performance.now() + (isRefused ? pauseAfterRefusalMs : pauseAfterFailureMs);

@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.countKeptRecords = countKeptRecords;
 exports.reportLoss = reportLoss;
-/** All lanes with the same producer id share its claim. */
+/** The producer ids that have had their warning. The request that claimed an id stands for it, because all its senders share that. */
 const reportedClaims = new WeakSet();
 /** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
 function countKeptRecords({ code, problem }, epoch, inKafka) {

@@ -3,7 +3,7 @@ import type { TopicMetadata, Topics } from "../topics.js";
 import type { PendingRecord, SendBuffer } from "./buffer.js";
 import type { Combiner } from "./combiner.js";
 import { type Place, type ProducerIds } from "./producer_id.js";
-/** What the lanes of a client share. */
+/** What all partition senders of a client share. */
 export interface SenderContext {
     server: Server;
     combiner: Combiner;
@@ -12,18 +12,18 @@ export interface SenderContext {
     /** Returns the error that the program gets for a failed batch. */
     explain(sender: PartitionSender, error: unknown): unknown;
     ids: ProducerIds;
-    /** Called for the first failed batch of a named producer, after which the lane sends no more. */
+    /** Called for the first failed batch of a named producer, after which the sender sends nothing more. */
     onStopped(sender: PartitionSender, error: unknown): void;
-    /** Called when a lane has no more records, and its topic is closed. */
+    /** Called when a sender has no more records, and its topic is closed. */
     onClosed(sender: PartitionSender): Promise<void>;
 }
 export declare class PartitionSender {
     #private;
     readonly topic: string;
     readonly partition: number;
-    /** After the last batch that is stored; undefined before the first is sent. */
+    /** The position after the last stored batch. It is undefined until the first batch is sent. */
     position: Place | undefined;
-    /** Ends when all records have an outcome. */
+    /** The send loop, while it runs. It ends when all records are stored or have failed. */
     running: Promise<void> | undefined;
     constructor(context: SenderContext, topic: string, partition: number, { maxBatchBytes, inKafka }: TopicMetadata);
     add(pending: PendingRecord): void;

@@ -20,13 +20,13 @@ export declare class Producer {
     #private;
     constructor(server: Server, topics: Topics, buffer: SendBuffer, ids: ProducerIds, { producer: name, resume }: ProducerOptions);
     send(topic: string, value: unknown, options: SendOptions): Promise<Ack>;
-    /** Takes no more records, flushes, and checks a resumed input. */
+    /** Stops accepting records, flushes, and checks that a resumed input was complete. */
     close(): Promise<void>;
     /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */
     checkInputStored(topic?: string): Promise<void>;
     /** Waits for the records that were sent to a topic so far. Returns errors if any has failed since the last call. */
     flushTopic(topic: string): Promise<unknown[]>;
-    /** Forgets a topic once `end` has closed or deleted it. */
+    /** Calls `end`, which closes or deletes a topic, and then drops the state of that topic. */
     endTopic<T>(topic: string, end: () => Promise<T>): Promise<T>;
     place(topic: string, partition: number): Promise<Place>;
 }

@@ -10,15 +10,15 @@ export interface Place {
 export declare const initialPosition: Place;
 /** These refusals mean that a copy of the program has used the producer id. */
 export declare const collisionCodes: string[];
-/** After these refusals, a producer without a name can go on under a new id. */
+/** After these refusals, a producer without a name can continue under a new id. */
 export declare const newIdCodes: string[];
-/** What a lane sends its batches under. */
+/** The producer id and epoch of a partition's batches. */
 export interface ProducerId {
     pid: number;
     epoch: number;
     /** The request that has returned the id. */
     claim: SharedRequest<Claim>;
-    /** How often the program may have been copied before that request. */
+    /** How many possible copies of the program had been noted before that request. A later one makes this id unusable. */
     copies: number;
 }
 type PartitionPosition = Place & {
@@ -35,35 +35,38 @@ export declare class RestoreDetector {
     /** Tells whether there may have been a restore since the last call. */
     check(): boolean;
 }
+/** Provides the producer id that a client's partition senders start with. */
 export declare class ProducerIds {
     #private;
     readonly name: string | undefined;
-    /** A lane or a topic has gone, so the places from the claim may be out of date. */
+    /** True once a sender or a topic has been dropped. The positions that the claim has returned may then be out of date. */
     positionsAreStale: boolean;
     /** The id and epoch that the claim of the name has returned; undefined until then. */
     namedId: Schemas["ProducerID"] | undefined;
     constructor(server: Server, name: string | undefined);
-    /** Returns the id that lanes begin with. */
+    /** Returns the id for a sender that has none. It requests one from the server if necessary. */
     current(deadline?: number): Promise<ProducerId>;
-    /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
+    /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
     offer(id: Schemas["ProducerID"]): boolean;
-    /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+    /** Claims the name, unless that has been done, and returns its position in each partition at the time of the claim. */
     claimedPositions(): Promise<PartitionPosition[]>;
-    /** Returns where the sequence of a new lane begins. */
+    /** Returns where the sequence of a new sender begins. */
     startPosition(topic: string, partition: number, deadline?: number): Promise<Place>;
     /**
-     * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
-     * take a record that equals the lane's first one for a retry, and would not store it.
+     * Makes sure that `current` never again returns an id that a sender has discarded. If the sender got it back, its sequence
+     * would restart at 0. The server would then mistake a record that equals the sender's first one for a retry, and not store it.
      */
     discard({ claim }: ProducerId): void;
     /**
-     * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
-     * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
-     * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+     * Tells whether a new batch may be sent under an id.
+     *
+     * Programs that are restored from one snapshot have the same id, so the server would mistake one's record for a retry of the
+     * other's equal record. The response "duplicate" cannot reveal that, because a proxy that repeats a request causes it too. So
+     * after a possible restore, every sender gets a new id before it sends.
      */
     isOwn(producerId: ProducerId | undefined): boolean;
     checkForRestore(): void;
-    /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+    /** Notes that a copy of the program may have every id that was claimed so far. No sender may use those ids from now on. */
     noteCopy(): void;
 }
 export {};

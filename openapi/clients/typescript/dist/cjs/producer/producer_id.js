@@ -1,15 +1,18 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ProducerIds = exports.RestoreDetector = exports.newIdCodes = exports.collisionCodes = exports.initialPosition = void 0;
-// The producer ids under which a client numbers its records.
+// The producer ids under which a client sends its batches: how it gets them, and when it must replace them.
 const server_js_1 = require("../server.js");
 const deadline_js_1 = require("../transport/deadline.js");
 exports.initialPosition = { nextSeq: 0, lastOffset: null };
 /** These refusals mean that a copy of the program has used the producer id. */
 exports.collisionCodes = ["sequence-reused", "sequence-overlap", "producer-fenced"];
-/** After these refusals, a producer without a name can go on under a new id. */
+/** After these refusals, a producer without a name can continue under a new id. */
 exports.newIdCodes = [...exports.collisionCodes, "out-of-order-sequence", "unknown-producer-id", "producer-expired"];
-/** The program may have been restored from a snapshot if it was idle for so long, or its clocks have drifted so far apart. */
+/**
+ * The program may have been restored from a snapshot if it was idle for `longIdleMs`, or if its wall clock and its monotonic
+ * clock have drifted apart by `clockJumpMs`.
+ */
 const longIdleMs = 300_000;
 const clockJumpMs = 1_000;
 /** Watches the clocks for signs that the program has been restored from a snapshot. */
@@ -24,9 +27,10 @@ class RestoreDetector {
     }
 }
 exports.RestoreDetector = RestoreDetector;
+/** Provides the producer id that a client's partition senders start with. */
 class ProducerIds {
     name;
-    /** A lane or a topic has gone, so the places from the claim may be out of date. */
+    /** True once a sender or a topic has been dropped. The positions that the claim has returned may then be out of date. */
     positionsAreStale = false;
     /** The id and epoch that the claim of the name has returned; undefined until then. */
     namedId;
@@ -38,24 +42,24 @@ class ProducerIds {
         this.#server = server;
         this.name = name;
     }
-    /** Returns the id that lanes begin with. */
+    /** Returns the id for a sender that has none. It requests one from the server if necessary. */
     async current(deadline = this.#server.deadline()) {
         const [claim, copies] = [this.#startClaim(), this.#copies];
         const { pid, epoch } = await claim.wait(deadline);
         return { pid, epoch, claim, copies };
     }
-    /** Keeps an unused id for the lanes to begin with, and returns true, unless they have an id or a name. */
+    /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
     offer(id) {
         if (this.#claim || this.name !== undefined)
             return false;
         this.#claim = new deadline_js_1.SharedRequest(() => Promise.resolve(id));
         return true;
     }
-    /** Claims the name, unless that has been done, and returns where it was in each partition at that time. */
+    /** Claims the name, unless that has been done, and returns its position in each partition at the time of the claim. */
     async claimedPositions() {
         return (await this.#startClaim().wait(this.#server.deadline())).partitions ?? [];
     }
-    /** Returns where the sequence of a new lane begins. */
+    /** Returns where the sequence of a new sender begins. */
     async startPosition(topic, partition, deadline = this.#server.deadline()) {
         if (this.name === undefined)
             return exports.initialPosition;
@@ -67,17 +71,19 @@ class ProducerIds {
         return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : exports.initialPosition;
     }
     /**
-     * Makes sure that `current` never returns an id again which a lane gives up. If the lane got it back, the server would
-     * take a record that equals the lane's first one for a retry, and would not store it.
+     * Makes sure that `current` never again returns an id that a sender has discarded. If the sender got it back, its sequence
+     * would restart at 0. The server would then mistake a record that equals the sender's first one for a retry, and not store it.
      */
     discard({ claim }) {
         if (this.#claim === claim)
             this.#claim = undefined;
     }
     /**
-     * Tells whether a new batch may be sent under an id. Copies of one snapshot of a program have the same id, so the server
-     * would take one's record for a retry of the other's equal record. The answer "duplicate" cannot tell us so, because a
-     * proxy that repeats a request causes it too. So where a restore is possible, all lanes get a new id before they send.
+     * Tells whether a new batch may be sent under an id.
+     *
+     * Programs that are restored from one snapshot have the same id, so the server would mistake one's record for a retry of the
+     * other's equal record. The response "duplicate" cannot reveal that, because a proxy that repeats a request causes it too. So
+     * after a possible restore, every sender gets a new id before it sends.
      */
     isOwn(producerId) {
         this.checkForRestore();
@@ -87,17 +93,18 @@ class ProducerIds {
         if (this.#restores.check())
             this.noteCopy();
     }
-    /** A copy of the program may have every id that was claimed so far, so no lane may go on with one, or take one. */
+    /** Notes that a copy of the program may have every id that was claimed so far. No sender may use those ids from now on. */
     noteCopy() {
         if (this.name !== undefined)
             return; // a name has only one id
         this.#copies++;
         this.#claim = undefined;
     }
+    /** Returns the request for the current id, and starts one if there is none. For a named producer, that claims the name. */
     #startClaim() {
         if (!this.#claim) {
             const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", (0, server_js_1.path)("producers", this.name)];
-            // A server that starts on an empty disk would otherwise issue ids again that running programs still use.
+            // With "random-id", a server that starts on an empty disk does not issue ids again that running programs still use.
             const request = { member: "pid", prefer: "random-id" };
             this.#claim = new deadline_js_1.SharedRequest((deadline) => this.#server.call(method, url, { ...request, deadline }));
             this.#claim.result.then(({ pid, epoch }) => {

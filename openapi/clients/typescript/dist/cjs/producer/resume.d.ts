@@ -7,24 +7,25 @@ import type { ProducerIds } from "./producer_id.js";
 export declare class RecordSkipper {
     #private;
     constructor(server: Server, ids: ProducerIds, name: string, checked: boolean);
-    /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
+    /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
     load(): Promise<void>;
-    /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
+    /** Returns the metadata that a topic had at this run's first record for it, or undefined before that record. */
     peek(topic: string): TopicMetadata | undefined;
     /** Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip. */
     forgetTopic(topic: string): void;
     /**
-     * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
-     * returns undefined. Any other record must not be sent, and gets its outcome.
+     * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
+     * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
      */
     accept(record: Outgoing, metadata: TopicMetadata): Ack | OncelogError | undefined;
     /**
-     * Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need. That happens if somebody
-     * creates the topic with fewer partitions than the client expected the server to create. Rerouting the keys would store records twice.
+     * Adds advice to the server's refusal of a batch, if the topic lacks a partition that the producer's keys need. That happens if
+     * another program creates the topic with fewer partitions than this client expected the server to create. The client cannot
+     * reroute the keys instead, because that would store records twice.
      */
     explain(topic: string, partition: number, error: unknown): unknown;
     /** Throws if the input has ended too early, in one topic or in any. */
     checkComplete(topic?: string): Promise<void>;
-    /** Call it when the program has been told how its import has ended. */
+    /** Cancels the warning about an incomplete input at exit. Call it once the program has been told how its import has ended. */
     cancelExitWarning(): void;
 }

@@ -1,11 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.RecordSkipper = void 0;
-// Lets a named producer be given its whole input again, and store only what earlier runs have not.
+// Implements `resume`: each run of a named producer sends its whole input, and only what earlier runs have not stored is stored.
 //
-// In each partition, the first records of the input are skipped, as many as the server has stored under the name. All
-// records go into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with
-// its own at the last skipped record, so nothing is sent to a partition whose input has changed.
+// In each partition, the first records of the input are skipped, as many as the server has stored under the name. All records go
+// into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with its own at the last
+// skipped record, so nothing is sent to a partition whose input has changed.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const process_js_1 = require("../runtime/process.js");
@@ -19,7 +19,7 @@ class RecordSkipper {
     #ids;
     #name;
     #checked;
-    /** By topic, including those of earlier runs only. */
+    /** The partitions by topic and number. This includes topics that only earlier runs have sent to. */
     #partitions = new Map();
     #topics = new Map();
     #loading;
@@ -34,12 +34,12 @@ class RecordSkipper {
         this.#name = name;
         this.#checked = checked;
     }
-    /** Learns, once, what earlier runs have stored. Throws "unsupported" if the server cannot check the input. */
+    /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
     load() {
         this.#loading ??= this.#load();
         return this.#loading;
     }
-    /** Returns the shape that a topic had at its first record, or undefined if it has had none. */
+    /** Returns the metadata that a topic had at this run's first record for it, or undefined before that record. */
     peek(topic) {
         return this.#topics.get(topic)?.metadata;
     }
@@ -49,8 +49,8 @@ class RecordSkipper {
         this.#partitions.delete(topic);
     }
     /**
-     * Takes the next record of the input, after `load`. For a new record, it sets the partition and the bookmark, and
-     * returns undefined. Any other record must not be sent, and gets its outcome.
+     * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
+     * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
      */
     accept(record, metadata) {
         if (this.#mismatch)
@@ -84,8 +84,9 @@ class RecordSkipper {
         return error;
     }
     /**
-     * Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need. That happens if somebody
-     * creates the topic with fewer partitions than the client expected the server to create. Rerouting the keys would store records twice.
+     * Adds advice to the server's refusal of a batch, if the topic lacks a partition that the producer's keys need. That happens if
+     * another program creates the topic with fewer partitions than this client expected the server to create. The client cannot
+     * reroute the keys instead, because that would store records twice.
      */
     explain(topic, partition, error) {
         const needed = this.#topics.get(topic)?.routing.hashOver ?? 0;
@@ -104,7 +105,7 @@ class RecordSkipper {
         if (topic === undefined)
             this.#warnOfUnreachedPartitions();
     }
-    /** Call it when the program has been told how its import has ended. */
+    /** Cancels the warning about an incomplete input at exit. Call it once the program has been told how its import has ended. */
     cancelExitWarning() {
         this.#stopListening();
     }
@@ -113,10 +114,14 @@ class RecordSkipper {
         return all.filter((partition) => topic === undefined || partition.topic === topic);
     }
     /**
-     * Returns an error if the input has ended too early. That is so if it was empty, if it stopped within a partition's stored
-     * records, which were therefore skipped without a comparison, or if it had nothing new and only a part of what one earlier run
-     * has stored. Any other partition that it has not reached is no error. Those records may come from one mistaken run under the
-     * same name, which must not make the import fail forever.
+     * Returns an error if the input has ended too early, which means one of these:
+     *
+     * - It was empty.
+     * - It stopped within a partition's stored records, which were therefore skipped without a comparison.
+     * - It had nothing new, and only a part of what one earlier run has stored.
+     *
+     * Any other partition that the input has not reached is no error. Its records may come from one mistaken run under the same
+     * name, which must not make the import fail forever.
      */
     #shortInput(topic) {
         const partitions = this.#allPartitions(topic);
@@ -135,7 +140,10 @@ class RecordSkipper {
         const others = rest.length > 0 ? `, nor those in ${rest.length} more` : "";
         console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
     }
-    /** Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise end the import. */
+    /**
+     * Each request here gets a new deadline. If a pause of the program had used up the records' deadlines, one lost response would
+     * otherwise end the import.
+     */
     async #load() {
         // The claim comes first: it fences earlier runs, so their bookmarks no longer change.
         const states = await this.#ids.claimedPositions();
@@ -180,13 +188,14 @@ class RecordSkipper {
         this.#partitionsOf(topic).set(number, partition);
         return partition;
     }
-    /** Fixes a topic's routing for the rest of the run. */
+    /** Chooses a topic's routing, which then holds for the rest of the run. */
     #openTopic(name, metadata) {
         const partitions = this.#partitionsOf(name);
         const earlier = [...partitions.values()];
         const routing = this.#chooseRouting(earlier, metadata);
         const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
-        // A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
+        // A bookmark with the default routing does not prove how earlier keys were routed, because a run that had to assume that
+        // routing writes such a bookmark too.
         const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
         const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
         const topic = { metadata, routing, partitions, unexplained, uncheckable, hasWarned: false };

@@ -4,8 +4,9 @@ export declare function abort(controller: AbortController, reason: unknown): voi
 export declare function reasonOf(signal: AbortSignal | undefined): unknown;
 export declare function throwIfAborted(signal: AbortSignal | undefined): void;
 /**
- * Calls `listener` when a signal is aborted, or at once if it is, unless the returned function is called first.
- * In Node.js, AbortSignal.any leaks memory for as long as the signal lives, and more than ten listeners cause a
- * warning. So each signal gets only one.
+ * Calls `listener` when a signal is aborted, or at once if it already is. The returned function removes the listener.
+ *
+ * Each signal gets only one real event listener. In Node.js, more than ten cause a warning, and AbortSignal.any leaks memory for
+ * as long as the signal lives.
  */
 export declare function onAbort(signal: AbortSignal | undefined, listener: () => void): () => void;

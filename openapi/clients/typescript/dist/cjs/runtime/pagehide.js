@@ -8,8 +8,8 @@ exports.pollUntilHidden = pollUntilHidden;
 // a server, so the polls of six such pages would block the page that the user sees.
 const abort_js_1 = require("./abort.js");
 /**
- * A poll can begin after `pagehide`, so Chromium's later event `freeze` ends polls too. It goes to the document and does not
- * bubble, so the window has to capture it.
+ * A poll can begin after `pagehide`, so Chromium's later event `freeze` ends polls too. That event goes to the document and does
+ * not bubble, so the window has to capture it.
  */
 const hideEvents = ["pagehide", "freeze"];
 const showEvents = ["pageshow", "resume"];
@@ -23,7 +23,7 @@ async function pollUntilHidden(signal, poll) {
     let shown;
     const unlistenToSignal = (0, abort_js_1.onAbort)(signal, () => ended.abort());
     const unlistenToPage = listen(hideEvents, () => {
-        shown ??= waitUntilShown(signal); // at once, because the page may be frozen before the poll has failed
+        shown ??= waitUntilShown(signal); // start listening now, because the page may be frozen before the poll has failed
         ended.abort(new Error("the page was hidden"));
     });
     const result = await poll(ended.signal).finally(() => {

@@ -33,7 +33,8 @@ class SharedRequest {
     }
     #failOverdue(retryAt, error) {
         const overdue = [...this.#waiters].filter(({ deadline }) => (0, exports.givesUp)(deadline, retryAt, error));
-        // The last callers fail with `result`. If they failed earlier, their next calls could join a request that is ending.
+        // If all callers are overdue, they fail with `result`. If they failed earlier, their next calls could join a request that is
+        // ending.
         if (overdue.length === this.#waiters.size)
             return true;
         for (const waiter of overdue) {

@@ -1,9 +1,9 @@
-/** How long the server may be silent. */
+/** A request times out if the server sends nothing for this long. */
 export declare const silenceMs = 30000;
 type Init = RequestInit & {
     headers: Record<string, string>;
 };
-/** Returns an answer with its whole body. One that is cut off counts as none. */
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. */
 export declare function exchange(send: typeof fetch, url: string, init: Init, { extraMs, signal }: {
     extraMs: number;
     signal: AbortSignal | undefined;
@@ -11,7 +11,7 @@ export declare function exchange(send: typeof fetch, url: string, init: Init, { 
     answer: Response;
     text: string;
 }>;
-/** With such an error, Next.js stops its attempt to render a page in advance. It has to get it back. */
+/** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export declare const isFromNextJs: (error: unknown) => boolean;
 /** Returns the error for a request to the server at `base` that has failed with `error`. */
 export declare function unanswered(base: string, error: unknown): unknown;

@@ -3,13 +3,13 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.isFromNextJs = exports.silenceMs = void 0;
 exports.exchange = exchange;
 exports.unanswered = unanswered;
-// One request and its answer, with the fetch of any runtime.
+// Makes one HTTP request with the fetch of any runtime, and classifies its failure.
 const errors_js_1 = require("../errors.js");
 const abort_js_1 = require("../runtime/abort.js");
 const process_js_1 = require("../runtime/process.js");
-/** How long the server may be silent. */
+/** A request times out if the server sends nothing for this long. */
 exports.silenceMs = 30_000;
-/** Returns an answer with its whole body. One that is cut off counts as none. */
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. */
 async function exchange(send, url, init, { extraMs, signal }) {
     const controller = new AbortController();
     const unlisten = (0, abort_js_1.onAbort)(signal, () => controller.abort((0, abort_js_1.reasonOf)(signal)));
@@ -26,7 +26,7 @@ async function exchange(send, url, init, { extraMs, signal }) {
         for (let part = await body.read(); !part.done; part = await body.read()) {
             text += decoder.decode(part.value, { stream: true });
             clearTimeout(timer);
-            timer = setTimeout(giveUp, exports.silenceMs); // for the next part: over a slow line, an answer may take longer
+            timer = setTimeout(giveUp, exports.silenceMs); // restart the timeout, because a whole response may take longer on a slow link
         }
         return { answer, text: text + decoder.decode() };
     }
@@ -53,8 +53,8 @@ function probeCacheOption() {
     }
 }
 /**
- * The fetch of Next.js keeps answers unless it is told not to, so that a read would return old records. So may the HTTP
- * caches of iOS and Android, which get a header instead of the option.
+ * Returns the options that turn caching off. The fetch of Next.js caches responses unless it is told not to, so a read would
+ * return old records. The HTTP caches of iOS and Android may do so too, and get a header instead of the option.
  *
  * A browser caches only GETs. For any other request, the option would just make Chromium repeat the CORS preflight.
  */
@@ -66,7 +66,7 @@ function noCache({ method, headers }) {
         return { headers: { ...headers, "Cache-Control": "no-cache, no-store" } };
     return cacheOptionSupport === "accepted" ? { cache: "no-store" } : {};
 }
-/** What runtimes say, in a name, code or message, if no retry can help. The request has not left then. */
+/** Matches the name, code or message of an error that no retry can fix. In these cases, the request was not sent. */
 const permanentFailures = [
     /\b[A-Z_]*CERT[A-Z_]*\b|UNABLE_TO_VERIFY_LEAF_SIGNATURE|invalid peer certificate/, // a certificate that is not trusted
     /ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)|wrong version number|InvalidContentType|speak TLS/, // https to an http port
@@ -75,9 +75,9 @@ const permanentFailures = [
     /Illegal invocation|instance ?of AbortSignal/, // a fetch that belongs to another object or realm
     /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
 ];
-/** What they say if there was no connection. */
+/** Matches the errors with which runtimes report that they could not connect. */
 const connectionFailures = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
-/** With such an error, Next.js stops its attempt to render a page in advance. It has to get it back. */
+/** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 const isFromNextJs = (error) => typeof Object(error).digest === "string";
 exports.isFromNextJs = isFromNextJs;
 /** Returns the error for a request to the server at `base` that has failed with `error`. */

@@ -1,4 +1,4 @@
-/** What fetch uses of a dispatcher of undici, the HTTP library of Node.js. */
+/** The part of a dispatcher that fetch uses. Dispatchers belong to undici, the HTTP library of Node.js. */
 interface Dispatcher {
     dispatch(options: object, handler: object): boolean;
     readonly isMockActive?: boolean | undefined;

@@ -32,7 +32,7 @@ class TokenSource {
         }
     }
     #tokenIn(result) {
-        // This way, readToken warns of an odd token only once.
+        // Reuse the last result, so that readToken warns of an odd token only once.
         if (typeof result === "string" && result === this.#last?.result)
             return this.#last.token;
         const given = result ?? "";
@@ -46,7 +46,7 @@ class TokenSource {
     }
 }
 exports.TokenSource = TokenSource;
-/** A function that never returns must not hold up its request, and all records behind it, forever. */
+/** Calls the token function with a timeout. One that never returns must not block its request, and all records behind it, forever. */
 function callInTime(tokenFunction, signal) {
     let timer;
     let unlisten;

@@ -2,16 +2,16 @@ import { type Schemas } from "../server.js";
 import { ClaimPolicy } from "./claim_policy.js";
 import type { Job } from "./job.js";
 import type { Progress } from "./ranges.js";
-/** Closing a topic wakes no claim, so this is how late a worker may learn of it. */
+/** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 export declare const claimWaitMs = 5000;
-/** For how many milliseconds a worker that stops waits for the answer to its last commit, and then to its releases. */
+/** How long a stopping worker waits for the response to its last commit, and then again for the responses to its releases. */
 export declare const lastRequestMs = 5000;
-/** A partition that a member holds. */
+/** The lease under which a worker holds one partition. */
 export declare class PartitionLease {
     readonly partition: number;
     /**
-     * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone,
-     * and others have their offsets. Servers before 0.8 give none, so their partitions are not kept.
+     * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone and
+     * other records now have their offsets. Servers before 0.8 return no cursor, so the worker does not keep their idle partitions.
      */
     cursor: {
         text: string;
@@ -19,61 +19,66 @@ export declare class PartitionLease {
     } | undefined;
     readonly member: string;
     readonly generation: number;
-    /** Its claim brought other leases too, which have the same member. */
+    /** True if the same claim has brought other leases too. They all have the same member name. */
     readonly sharesMember: boolean;
     /**
      * An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that the server
      * fences the lease if a rollback has lost that transaction.
      */
     after: number | undefined;
-    /** The offset that was committed last, or else the first of the claim. */
+    /** The last committed offset. Before the first commit, it is the claim's first offset. */
     position: number;
-    /** What the server has confirmed under this generation. */
+    /** The progress that the server has confirmed under this generation. */
     committed: Progress | undefined;
-    /** When the answer to its last commit arrived, or else the claim. */
+    /** When the response to the last commit arrived. Before the first commit, it is when the claim's response arrived. */
     renewedAt: number;
-    /** Why another worker has the partition, or may have it. */
+    /** Set once another worker has the partition, or may have it. The error says why. */
     lost: Error | undefined;
     onLost: () => void;
     constructor(member: string, claim: Schemas["ConsumerClaim"], sharesMember: boolean);
     markLost(error: Error): void;
 }
-/** A partition that a claim has brought. */
+/** One of the partitions in the response to a claim. */
 export interface LeaseGrant {
     lease: PartitionLease;
     claim: Schemas["ConsumerClaim"];
-    /** The claim seems to have brought all of its records. If not, the next read or claim brings the rest. */
+    /** True if the claim seems to have brought all of the partition's records. If not, the next read or claim brings the rest. */
     atEnd: boolean;
 }
+/** The claims and leases of one worker. */
 export declare class Claims {
     #private;
+    /** The leases that the worker renews. */
     readonly held: Set<PartitionLease>;
     readonly url: string;
     readonly policy: ClaimPolicy;
     constructor(job: Job, name: string);
-    /** Tells whether partitions that have caught up are kept. An older server leases one at a time, so there it always pays. */
+    /**
+     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile with a server before 0.15, where
+     * each claim leases only one partition.
+     */
     get keepsIdle(): boolean;
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim(): number;
     /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
     blocksOthers(lease: PartitionLease): boolean;
-    /** Gives back all partitions. No claim may be under way. */
+    /** Releases all partitions. No claim may be in flight. */
     close(): Promise<void>;
-    /** Waits for partitions with records. Returns none if there is no new one in time, or the worker stops. */
+    /** Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops. */
     claim(limit: number, waitMs: number, freePermits?: number): Promise<LeaseGrant[]>;
-    /** Stops renewing a lease, and releases its partition. If it was lost with work `uncommitted`, says so. */
+    /** Stops renewing a lease, and releases its partition now. If it was lost with `uncommitted` work, this calls `onLeaseLost`. */
     endLease(lease: PartitionLease, uncommitted?: boolean): void;
-    /** Releases the partitions that were dropped, because no claim comes next. */
+    /** Releases the dropped partitions now. Call it if no claim comes next. */
     releaseDropped(): void;
-    /** Like `giveBack`, but if a claim comes next, that one releases the partition, which saves a write. */
+    /** Like `endLease`, but leaves the release to the next claim, which saves a write. */
     drop(lease: PartitionLease, uncommitted?: boolean): void;
     /** Tells whether two thirds of a lease have passed since its renewal. */
     isOverdue(lease: PartitionLease): boolean;
-    /** Notes that a commit has succeeded. */
+    /** Notes that a commit has succeeded, which renews its lease. */
     noteRenewed(lease: PartitionLease): void;
-    /** Ends a lease whose commit has failed. */
+    /** Marks a lease as lost, because its commit has failed. */
     noteLost(lease: PartitionLease, error: Error): void;
-    /** Tells whether the consumer has a partition with records that nobody holds, as far as the server says so at once. */
+    /** Tells whether the consumer has a partition with records that no worker holds. It asks only once, and returns false on failure. */
     isWorkLeft(): Promise<boolean>;
     positions(deadline: number, signal: AbortSignal): Promise<Schemas["ConsumerPosition"][]>;
 }

@@ -1,8 +1,8 @@
-/** A worker releases the partitions that it keeps when it has had no record for so long. */
+/** A worker releases the idle partitions that it keeps once it has had no record for this long. */
 export declare const keepMs = 5000;
-/** A worker that has been busy for so long leaves its other partitions to other workers. */
+/** A worker that has been busy for this long leaves its other partitions to other workers. */
 export declare const busyMs = 250;
-/** Up to so many partitions, a slow handler claims one at a time, so that other workers get their share. */
+/** In a topic with up to this many partitions, a slow handler claims one at a time, so that other workers get some too. */
 export declare const fewPartitions = 64;
 /** The fields of a claim that limit its partitions and its records. */
 export interface ClaimSize {
@@ -10,7 +10,7 @@ export interface ClaimSize {
     limit: number;
 }
 export interface PolicyParameters {
-    /** How many idle partitions the program may keep. Its `workers` share that number. */
+    /** How many idle partitions the program may keep. That number is divided among its `workers`. */
     maxKeptByProgram: number;
     workers: number;
     /** The usual size limit for the response to a claim. */
@@ -20,14 +20,14 @@ export interface PolicyParameters {
 }
 /**
  * The durations of recent commits and transactions. A program's workers share them, because they also share the event loop.
- * A worker whose few writes all waited behind those of the others would otherwise take a fast server for a slow one.
+ * Otherwise a worker whose few writes all waited behind those of the others would mistake a fast server for a slow one.
  */
 export declare class WriteTimes {
     #private;
     /** Whether writes were fast at the time of the last one, however long ago that was. */
     get wereFast(): boolean;
     add(now: number, ms: number): void;
-    /** Returns the fastest recent write, because a busy worker is late to see responses, and so measures slow ones. */
+    /** Returns the duration of the fastest recent write. The others say less, because a busy worker is late to see its responses. */
     fastestMs(now: number): number;
 }
 export declare class ClaimPolicy {
@@ -38,13 +38,13 @@ export declare class ClaimPolicy {
     /**
      * Returns how many partitions the next claim asks for, and how many records in all of them together.
      *
-     * If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and one record for
-     * each free call. The limit on records leaves the rest of a burst to other workers.
+     * The claim is usually sized by the handler's speed. If that would leave permits unused, the worker asks for one partition and
+     * one record for each free permit. The limit on records leaves the rest of a burst to other workers.
      */
     planClaim(now: number, freePermits: number, maxRecords: number): ClaimSize;
     /**
-     * Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers. In a small topic,
-     * one claim for its free calls may have taken them all.
+     * Tells whether a worker with a backlog offers other workers the partitions that it has claimed together. In a small topic, one
+     * wide claim may have taken all partitions.
      */
     sharesBacklogEarly(): boolean;
     /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
@@ -55,7 +55,7 @@ export declare class ClaimPolicy {
      * would fall behind with the usual limit. It then asks for twice what the network has been seen to carry promptly.
      */
     maxBytes(now: number): number;
-    /** Tells whether a response may have had no room for the next record. */
+    /** Tells whether a response may have had no space for the next record. */
     isNearlyFull(now: number, chars: number): boolean;
     /** A late or failed claim resets `maxBytes`, because on a slow network a large response could outlast its leases. */
     noteResponse(chars: number, wasPrompt: boolean): void;
@@ -71,9 +71,9 @@ export declare class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * For a serial worker, a gateway's writes always count as slow. It makes a consumer's writes one at a time, so a worker that
-     * wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
-     * worker counts them as they are, because it would otherwise make wide claims, and take most of a burst from other programs.
+     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time, so a worker
+     * that wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
+     * worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other programs.
      */
     noteWrite(now: number, ms: number): void;
 }

@@ -3,11 +3,11 @@ import type { Outgoing } from "../record.js";
 import { type Claims, type PartitionLease } from "./claim.js";
 import type { Job } from "./job.js";
 import { type Progress } from "./ranges.js";
-/** What to commit for a lease. */
+/** One partition's entry in a commit request. It stores the consumer's position, and renews the lease. */
 export interface PartitionCommit extends Progress {
     lease: PartitionLease;
 }
-/** A move that is stored together with results or dead letters. */
+/** A commit that is stored in one transaction with results or dead letters. */
 export interface CommitWithRecords extends PartitionCommit {
     records: Outgoing[];
 }
@@ -20,17 +20,22 @@ export declare class Commits {
     constructor(job: Job, claims: Claims);
     /** Ends the renewals. */
     close(): Promise<void>;
-    /** Commits progress, and renews other leases with it. Afterwards, each lease has `saved` its move, or is `lost`. */
+    /**
+     * Commits progress, and renews the worker's other leases in the same request if they will soon need that. Afterwards, each
+     * lease has either its new progress in `committed`, or is `lost`.
+     */
     commit(commits: PartitionCommit[]): Promise<void>;
     /**
-     * Ends the leases that a refused transaction shows to be fenced, and returns false if there is none. The server names only
-     * the first, but a seek or a late claim can end hundreds. So after the second of several `refusals`, it looks them all up.
+     * Marks the leases as lost that a refused transaction shows to be fenced, and returns false if there is none.
+     *
+     * The server names only the first fenced lease, but a seek or a late claim can end hundreds. So when `refusals`, the number of
+     * refusals in a row, reaches two, this looks up all leases.
      */
     endFencedLeases(sent: {
         lease: PartitionLease;
     }[], refusal: OncelogError, refusals: number): Promise<boolean>;
     /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
     transact(entries: CommitWithRecords[]): Promise<Error | undefined>;
-    /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is lost afterwards. */
+    /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is marked as lost. */
     isDone(lease: PartitionLease, offset: number): Promise<boolean>;
 }

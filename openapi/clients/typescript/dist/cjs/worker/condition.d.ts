@@ -1,7 +1,7 @@
 export declare class Condition {
     #private;
-    /** Wakes those whose conditions hold now. */
+    /** Wakes the waiters whose predicates hold now. */
     notify(): void;
-    /** Waits until the condition has held at a ring, but at most for `ms`. */
+    /** Returns at once if `isReady` holds. Otherwise it waits until `isReady` holds at a call of `notify`, but at most for `ms`. */
     waitUntil(isReady: () => boolean, ms?: number): Promise<void>;
 }

@@ -6,9 +6,11 @@ import { type Schemas, type Server } from "../server.js";
  */
 export declare function checkDeadLetterTopic(server: Server, topic: string, signal: AbortSignal): Promise<void>;
 /**
- * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
- * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
- * partition for ever. So the second has only them and the record key, and the third is as short as can be.
+ * Returns three variants of a record's dead letter, to be tried in order. Their headers say where the record is from, and why it
+ * has failed.
+ *
+ * The first variant is an exact copy. A record near the size limit leaves no space for the added headers, and would block its
+ * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
  */
 export declare function deadLetterVariants(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
 export declare function reasonOf(error: unknown, maxLength: number): string;

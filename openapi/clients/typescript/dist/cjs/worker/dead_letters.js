@@ -3,7 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkDeadLetterTopic = checkDeadLetterTopic;
 exports.deadLetterVariants = deadLetterVariants;
 exports.reasonOf = reasonOf;
-// Dead letters: what a worker stores in place of a record that it gives up.
+// Builds dead letters. A worker stores one in the dead-letter topic when it gives up on a record.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const server_js_1 = require("../server.js");
@@ -26,9 +26,11 @@ async function checkDeadLetterTopic(server, topic, signal) {
     }
 }
 /**
- * Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
- * The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
- * partition for ever. So the second has only them and the record key, and the third is as short as can be.
+ * Returns three variants of a record's dead letter, to be tried in order. Their headers say where the record is from, and why it
+ * has failed.
+ *
+ * The first variant is an exact copy. A record near the size limit leaves no space for the added headers, and would block its
+ * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
  */
 function deadLetterVariants(topic, record, origin, consumer, error) {
     const { keyBase64, value, valueText, valueBase64, contentType } = record;

@@ -5,18 +5,19 @@ import type { Job } from "./job.js";
 export interface Failure {
     partition: number;
     record: Schemas["StoredRecord"];
-    /** Counted from 1. */
+    /** The number of the attempt, counted from 1. */
     attempt: number;
     error: unknown;
-    /** The record gets no further attempt, provided that there is a dead-letter topic. */
+    /** If true, the record becomes a dead letter without further attempts, provided that there is a dead-letter topic. */
     shed?: boolean;
 }
 /**
- * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
+ * record's dead letter.
  *
- * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
- * place of a function stops them at once.
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so this stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A handler that
+ * returns a generator stops the workers at once.
  */
 export declare function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): {
     delayMs: number;
@@ -24,5 +25,5 @@ export declare function countFailure(job: Job, { partition, record, attempt, err
 };
 /** Logs that a record has become a dead letter. That does not go to `onError`, whose calls stand for failed attempts. */
 export declare function logStoredDeadLetter(job: Job, { partition, record, attempt, error }: Failure): void;
-/** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
+/** Calls `store` with each variant of a dead letter in order, until the server does not refuse one for its content. */
 export declare function storeFirstAcceptedVariant<T>(variants: Outgoing[], store: (variant: Outgoing[]) => Promise<T>): Promise<T>;

@@ -3,7 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.countFailure = countFailure;
 exports.logStoredDeadLetter = logStoredDeadLetter;
 exports.storeFirstAcceptedVariant = storeFirstAcceptedVariant;
-// What a worker does when its handler throws: it reports that, and tries again later, gives the record up, or stops.
+// What a worker does when its handler throws: it reports the failure, and then retries later, stores a dead letter, or stops.
 const errors_js_1 = require("../errors.js");
 const generators_js_1 = require("../generators.js");
 const record_js_1 = require("../record.js");
@@ -11,11 +11,12 @@ const dead_letters_js_1 = require("./dead_letters.js");
 const maxDelayMs = 60_000;
 const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${offset}`;
 /**
- * Reports a failure. Returns the delay before the next attempt, and after the last one the forms of the record's letter.
+ * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
+ * record's dead letter.
  *
- * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so it stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A generator in
- * place of a function stops them at once.
+ * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so this stops
+ * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A handler that
+ * returns a generator stops the workers at once.
  */
 function countFailure(job, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
@@ -45,7 +46,7 @@ function logStoredDeadLetter(job, { partition, record, attempt, error }) {
     const [origin, reason] = [originOf(job, partition, record), (0, dead_letters_js_1.reasonOf)(error, 1000)];
     console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
-/** Calls `store` with one form of a letter after the other, until the server does not refuse its content. */
+/** Calls `store` with each variant of a dead letter in order, until the server does not refuse one for its content. */
 async function storeFirstAcceptedVariant(variants, store) {
     try {
         return await store(variants.slice(0, 1));

@@ -4,6 +4,6 @@ export declare class Handover {
     #private;
     constructor(claims: Claims);
     noteCall(ms: number): void;
-    /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
+    /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
     review(partition: PoolPartition, held: PoolPartition[], canSpare: boolean): void;
 }

@@ -1,10 +1,10 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Handover = void 0;
-/** For how long a partition has work before it may be given back. */
+/** How long a worker handles a busy partition before it may release it. */
 const timeSliceMs = 10_000;
 const shortestDrainMs = 1_000;
-/** How many calls count for their median duration. */
+/** How many recent calls are used for the median duration of a call. */
 const sampleSize = 32;
 const newTimeSlice = () => ({ end: performance.now() + timeSliceMs, askAt: 0 });
 class Handover {
@@ -18,12 +18,13 @@ class Handover {
     noteCall(ms) {
         this.#durations[this.#calls++ % sampleSize] = ms;
     }
-    /** Begins a partition's drain if it is time for one, or calls it off. `canSpare` ends its turn early. */
+    /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
     review(partition, held, canSpare) {
         const slice = this.#slices.get(partition);
         const now = performance.now();
         const hasOtherWork = () => held.some((other) => other !== partition && other.active);
         const { drain } = slice ?? {};
+        // A new time slice begins if the partition is new or idle, or if its drain was cancelled, took too long, or is pointless now.
         if (!slice || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
             this.#slices.set(partition, newTimeSlice());
             partition.drain(false);
@@ -43,11 +44,15 @@ class Handover {
         slice.drain = { end: performance.now() + this.#drainMs(), forHeld };
         partition.drain(true);
     }
-    /** The next holder would count the attempts of a failing record from 1 again, and read a long run again. */
+    /**
+     * Tells whether a partition may be drained. It must have no slow call and no failing record, whose attempts the next worker
+     * would count from 1 again. Nor may it be reading past a long run of one key, which the next worker would have to read again.
+     */
     #mayDrain(partition) {
         const slowSince = performance.now() - this.#drainMs();
         return partition.active && partition.window.failing === 0 && !partition.readsPastRun && [...partition.calls].every(({ began }) => began > slowSince);
     }
+    /** Returns how long a drain may take, which is twice the median duration of a call, but at least `shortestDrainMs`. */
     #drainMs() {
         const sorted = [...this.#durations].sort((a, b) => a - b);
         return Math.max(shortestDrainMs, 2 * (sorted[sorted.length >> 1] ?? 0));

@@ -9,11 +9,14 @@ export declare class Inbox {
     constructor(job: Job, claims: Claims, condition: Condition);
     get hasPages(): boolean;
     get isClaiming(): boolean;
-    /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
+    /**
+     * Claims partitions, and adds their pages. If claims bring only one partition each, this one has only a few records, and the
+     * worker keeps up, it then starts several more claims in parallel.
+     */
     claim(waitMs: number): Promise<void>;
     /**
-     * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
-     * back instead, those whose pages always come during a slow commit would never be handled.
+     * Refetches the pages that have waited for so long that their records may have been erased. If their partitions were released
+     * instead, a partition whose pages always arrive during a slow commit would never be handled.
      */
     refresh(): Promise<void>;
     /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
@@ -21,7 +24,7 @@ export declare class Inbox {
         lease: PartitionLease;
         page: RecordPage;
     } | undefined;
-    /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
+    /** Keeps a partition that has caught up, and waits for its next records. It drops the lease if the worker keeps enough already. */
     keep(lease: PartitionLease, from: number): Promise<void>;
     /** Lets other workers have the partitions that this one is too busy for. */
     releaseAll(): void;

@@ -3,18 +3,18 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Inbox = void 0;
 const claim_policy_js_1 = require("./claim_policy.js");
 const pages_js_1 = require("./pages.js");
-/** Where writes are slow, claiming 16 partitions one after the other would take seconds. */
+/** The most claims in flight. Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
 class Inbox {
     /** How many records to fetch at once. */
     limit;
     #job;
     #claims;
-    /** It rings when a page has come, or a claim has ended. */
+    /** It is notified when a page has arrived, or a claim has ended. */
     #condition;
-    /** Oldest first. */
+    /** The waiting page of each partition, oldest first. */
     #pages = new Map();
-    /** The partitions that have caught up. Aborting ends the read that waits there. */
+    /** The partitions that have caught up, each with the controller that ends its long poll. */
     #kept = new Map();
     #claimsInFlight = 0;
     #lastPageAt = 0;
@@ -35,7 +35,10 @@ class Inbox {
     get isClaiming() {
         return this.#claimsInFlight > 0;
     }
-    /** Claims partitions. A worker that gets one at a time goes on to claim more, if that has only a few records and it keeps up. */
+    /**
+     * Claims partitions, and adds their pages. If claims bring only one partition each, this one has only a few records, and the
+     * worker keeps up, it then starts several more claims in parallel.
+     */
     async claim(waitMs) {
         this.#claimsInFlight++;
         const grants = (await this.#claims.claim(this.#claimLimit(), waitMs).catch(this.#job.fail)) ?? [];
@@ -46,13 +49,14 @@ class Inbox {
         if (!grants[0]?.atEnd || !this.#keepsUp || this.#claims.partitionsToClaim() > 1)
             return;
         const wanted = Math.min(maxClaims, this.#claims.policy.maxKept - this.#claims.held.size);
-        // Parallel claims cannot list each other's leases in `keep`. If one waited through an outage, it could take over such a lease.
+        // These claims do not wait for records. Parallel claims cannot list each other's leases in `keep`, so one that waited through
+        // an outage could take over such a lease.
         while (this.#claimsInFlight < wanted)
             void this.claim(0);
     }
     /**
-     * Reads the pages again that have waited for so long that records may have been erased. If their partitions were given
-     * back instead, those whose pages always come during a slow commit would never be handled.
+     * Refetches the pages that have waited for so long that their records may have been erased. If their partitions were released
+     * instead, a partition whose pages always arrive during a slow commit would never be handled.
      */
     async refresh() {
         const stale = [...this.#pages].filter(([, page]) => (0, pages_js_1.isStale)(page));
@@ -70,7 +74,7 @@ class Inbox {
         }
         return undefined;
     }
-    /** Waits for the next records of a partition that has caught up, unless the worker keeps enough of those. */
+    /** Keeps a partition that has caught up, and waits for its next records. It drops the lease if the worker keeps enough already. */
     async keep(lease, from) {
         if (!lease.cursor || this.#kept.size >= this.#claims.policy.maxKept)
             return this.#claims.drop(lease);
@@ -80,7 +84,7 @@ class Inbox {
         const ended = new AbortController();
         this.#kept.set(lease, ended);
         lease.onLost = () => ended.abort();
-        const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim shows what is wrong
+        const page = await this.#awaitPage(lease, from, ended.signal).catch(() => { }); // the next claim reports any error
         this.#kept.delete(lease);
         if (page && !page.trimmed && !ended.signal.aborted)
             this.#add(lease, page);
@@ -108,7 +112,10 @@ class Inbox {
             this.#claims.drop(lease);
         }
     }
-    /** A failed call lowers `limit`. While claims bring all records, that must not make the other partitions wait. */
+    /**
+     * Returns how many records a claim asks for. A failed call lowers `limit`, but while the worker gets all its records through
+     * claims, that must not make the other partitions wait. So it allows at least one record for each partition.
+     */
     #claimLimit() {
         if (this.#claims.keepsIdle)
             return this.limit;
@@ -122,7 +129,7 @@ class Inbox {
         this.#pages.set(lease, page);
         this.#condition.notify();
     }
-    /** Returns nothing if the topic is closed, or the worker has become idle. */
+    /** Waits for a partition's next page. Returns undefined if the topic is closed, or the worker has become idle. */
     async #awaitPage(lease, from, signal) {
         for (;;) {
             const waitMs = Math.round(this.#lastPageAt + claim_policy_js_1.keepMs - performance.now());
@@ -142,9 +149,10 @@ class Inbox {
         const page = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit, deadline: 0, signal: this.#job.stop }).catch(() => { });
         if (!page || page.trimmed) {
             this.#pages.delete(lease);
-            return this.#claims.drop(lease); // the next claim shows what is wrong
+            return this.#claims.drop(lease); // the next claim reports any error
         }
-        // A claim's page ends where offsets begin that are done already, and a read knows nothing of those.
+        // A claim's page stops before offsets that are done already. A plain read does not know those, so it is cut at the same
+        // offset.
         const end = Math.min(nextOffset, page.nextOffset);
         this.#pages.set(lease, atEnd ? page : { from, nextOffset: end, records: page.records.filter(({ offset }) => offset < end), at: page.at });
     }

@@ -17,13 +17,13 @@ export interface WorkOptions {
     workers?: number;
     /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default, also for "": random. */
     member?: string;
-    /** How long after a crash others get the worker's partition, from 1 second to 1 hour. Default: 30 000. */
+    /** How long after a crash other workers get this worker's partitions, from 1 second to 1 hour. Default: 30 000. */
     leaseMs?: number;
     /** The most records that are committed at once, and so may come again after a crash, also on a gateway. Default: 1000. */
     maxRecords?: number;
     /** The wait after a record's first failure. It doubles up to a minute. Default: 1000. */
     retryDelayMs?: number;
-    /** Where a record goes after `maxAttempts` failures. Without it, the record is tried for ever. */
+    /** Where a record goes after `maxAttempts` failures. Without it, the record is retried forever. */
     deadLetterTopic?: string;
     /** Default: 10. */
     maxAttempts?: number;
@@ -42,6 +42,7 @@ export interface WorkOptions {
 export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
+/** The settings and state that all workers of one call share. `prepare` in worker.ts fills in the server's capabilities. */
 export interface Job {
     server: Server;
     writer: Writer;
@@ -50,13 +51,14 @@ export interface Job {
     consumer: string;
     handle: Handle;
     options: Pick<WorkOptions, (typeof retainedOptions)[number]>;
+    /** The fields that every claim request has. */
     claim: {
         from: string;
         ttlMs: number;
         values?: "both";
         untilClosed?: true;
     };
-    /** The program has chosen the member's name, so an earlier run may have left leases under it. */
+    /** True if the program has chosen the member's name. An earlier run may then have left leases under it. */
     isNamed: boolean;
     maxRecords: number;
     retryDelayMs: number;
@@ -72,10 +74,11 @@ export interface Job {
     releasesByGeneration?: boolean;
     /** How many ranges the server stores with a position; undefined before oncelog 0.8. */
     maxDoneRanges?: number | undefined;
+    /** It is aborted when the workers are to stop. */
     stop: AbortSignal;
     /** Stops all workers. */
     halt: () => void;
-    /** Stops all workers, whose call then throws the first such error. */
+    /** Stops all workers. `work` or `transform` then throws the first error that was passed here. */
     fail: (error: unknown) => void;
     onTrimmed: (partition: number, records: number) => void;
     onLeaseLost: (partition: number, error: Error) => void;

@@ -6,7 +6,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PageLimits = void 0;
 class PageLimits {
-    /** Numbers of records, by partition. */
+    /** The most records in a page, by partition. */
     #limits = new Map();
     /** Leaves the records beyond the partition's limit to a later claim. */
     shorten(partition, page) {

@@ -3,18 +3,18 @@ import type { PartitionLease } from "./claim.js";
 import type { Job } from "./job.js";
 import type { Taken } from "./window.js";
 type ServerRecord = Schemas["StoredRecord"];
-/** All records from the offset `from` up to `nextOffset`. An offset in between that has none is erased or trimmed. */
+/** All records from the offset `from` up to `nextOffset`. An offset in that range that has no record was erased or trimmed. */
 export interface RecordPage {
     from: number;
     nextOffset: number;
     records: ServerRecord[];
-    /** When it arrived. */
+    /** When the page arrived. */
     at: number;
-    /** The partition had no more. */
+    /** True if the partition had no further records. */
     atEnd?: boolean;
-    /** It will never have more. */
+    /** True if the topic is closed, so no further records will come. */
     closed?: boolean;
-    /** Retention has deleted all of its offsets. */
+    /** True if retention has deleted all offsets of the page. */
     trimmed?: boolean;
 }
 export declare const pageRecords = 1000;
@@ -26,15 +26,15 @@ interface Read {
     from: number;
     limit: number;
     waitMs?: number;
-    /** Default: it tries until it has an answer. */
+    /** By default, the read is retried until it gets a response. */
     deadline?: number;
     signal: AbortSignal;
 }
-/** Reads a page, and moves the lease's cursor along. If the topic has changed, it throws, and the lease is lost. */
+/** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 export declare function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage>;
-/** Returns the index of a page's first record from an offset on. */
+/** Returns the index of a page's first record at or after an offset. */
 export declare const indexOf: ({ records }: RecordPage, offset: number) => number;
-/** The pages of a window. */
+/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
 export declare class PageCache {
     #private;
     /** Retention has deleted the records before this offset. */
@@ -44,7 +44,7 @@ export declare class PageCache {
     dropOld(): void;
     /** Returns the newest page that covers an offset, unless it is too old. */
     find(offset: number): RecordPage | undefined;
-    /** Returns the record that is about to start; undefined if it is gone. For a retry it always asks the server. */
+    /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
     record({ offset, failures, newest }: Taken): Promise<ServerRecord | undefined>;
     read(from: number, limit: number, waitMs?: number): Promise<RecordPage>;
 }

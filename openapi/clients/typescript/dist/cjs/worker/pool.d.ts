@@ -9,8 +9,8 @@ export declare class PoolDispatcher implements PoolContext {
     readonly committer: PoolCommitter;
     constructor(job: Job, name: string, concurrency: number);
     run(): Promise<void>;
-    /** Fills the free places, from one partition after the other. */
+    /** Hands out the free permits round-robin to the partitions that have a record ready, and starts those calls. */
     readonly startReadyCalls: () => void;
-    /** Returns 53 bits. Two keys with one hash merely wait for each other. */
+    /** Returns a 53-bit hash of a record key. If two keys collide, their records merely wait for each other. */
     hash(key: string): number;
 }

@@ -15,15 +15,15 @@ export interface CommitSource {
 export declare class PoolCommitter {
     #private;
     constructor(job: Job, commits: Commits, onCommitted: () => void);
-    /** More letters wait than a few transactions can take. They have their records' content, so they must not pile up. */
+    /** True if more dead letters wait than a few transactions can take. They hold their records' content, so they must not pile up. */
     get isBehind(): boolean;
-    /** Call it when nobody waits for a commit any more. */
+    /** Ends the commit loop. Call it only when no partition waits for a commit any more. */
     close(): Promise<void>;
-    /** Commits a partition's progress in a moment. */
+    /** Commits a partition's progress after a short delay. */
     commitSoon(source: CommitSource): void;
-    /** Commits a partition's progress without a pause. */
+    /** Commits a partition's progress without that delay. */
     commitNow(source: CommitSource): void;
-    /** Like `hurry`, but it waits for the commit. */
+    /** Like `commitNow`, but waits for the commit. */
     commitAndWait(source: CommitSource): Promise<void>;
     /** Stores the dead letter of a record. Returns false if the record is still open. */
     storeDeadLetter(source: CommitSource, offset: number, variants: Outgoing[]): Promise<boolean>;

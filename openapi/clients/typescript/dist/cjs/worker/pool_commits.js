@@ -1,17 +1,18 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PoolCommitter = void 0;
-// The commits of a concurrent worker, one at a time: the progress of all its windows, and the dead letters that are due.
+// Sends a concurrent worker's commits from a single loop. Each iteration stores the progress of all its partitions, and the dead
+// letters that are due.
 const errors_js_1 = require("../errors.js");
 const condition_js_1 = require("./condition.js");
 const failures_js_1 = require("./failures.js");
 const ranges_js_1 = require("./ranges.js");
-/** The pause before a commit that nobody waits for. It lets one commit cover many records, and leaves time for claims. */
+/** The delay before a commit that is not urgent. It lets one commit cover many records, and leaves time for claims. */
 const delayMs = 100;
-/** Each commit rewrites all ranges of a position, so one with more than so many is committed less often. */
+/** Each commit rewrites all ranges of a position, so a position with more than this many is committed only every `manyRangesMs`. */
 const manyRanges = 500;
 const manyRangesMs = 4_000;
-/** The most letters in one transaction, and their length. */
+/** The limits on the number and the total length of the dead letters in one transaction. */
 const maxDeadLetters = 100;
 const maxDeadLetterChars = 256 << 10;
 const charsOf = ({ variants }) => variants[0]?.json.length ?? 0;
@@ -20,11 +21,13 @@ class PoolCommitter {
     #commits;
     #onCommitted;
     #condition = new condition_js_1.Condition();
+    /** The partitions that have progress which is not committed yet. */
     #changed = new Set();
-    /** Those whose commit cannot wait, and those who wait for it. */
+    /** The partitions whose commit must not be delayed. `#waiters` has the callers of `commitAndWait`. */
     #urgent = new Set();
     #waiters = [];
     #deadLetters = [];
+    /** The total length of the waiting dead letters. */
     #dueChars = 0;
     #closed = false;
     #loop;
@@ -34,27 +37,27 @@ class PoolCommitter {
         this.#onCommitted = onCommitted;
         this.#loop = this.#commitLoop();
     }
-    /** More letters wait than a few transactions can take. They have their records' content, so they must not pile up. */
+    /** True if more dead letters wait than a few transactions can take. They hold their records' content, so they must not pile up. */
     get isBehind() {
         return this.#dueChars > 4 * maxDeadLetterChars;
     }
-    /** Call it when nobody waits for a commit any more. */
+    /** Ends the commit loop. Call it only when no partition waits for a commit any more. */
     async close() {
         this.#closed = true;
         this.#condition.notify();
         await this.#loop;
     }
-    /** Commits a partition's progress in a moment. */
+    /** Commits a partition's progress after a short delay. */
     commitSoon(source) {
         this.#changed.add(source);
         this.#condition.notify();
     }
-    /** Commits a partition's progress without a pause. */
+    /** Commits a partition's progress without that delay. */
     commitNow(source) {
         this.#urgent.add(source);
         this.#condition.notify();
     }
-    /** Like `hurry`, but it waits for the commit. */
+    /** Like `commitNow`, but waits for the commit. */
     commitAndWait(source) {
         this.commitNow(source);
         return new Promise((resolve) => this.#waiters.push(resolve));
@@ -86,7 +89,7 @@ class PoolCommitter {
                 this.#job.fail(error);
             }
             for (const { complete } of deadLetters)
-                complete(false); // unless it has ended
+                complete(false); // no effect on those that have completed
             for (const resolve of waiters)
                 resolve();
             this.#onCommitted();
@@ -108,7 +111,10 @@ class PoolCommitter {
             source.committedAt = now;
         }
     }
-    /** Returns as many letters as one transaction can take. Servers before 0.8 do not list letters that were stored together. */
+    /**
+     * Removes and returns as many dead letters as one transaction can take. For a server before 0.8 that is one, because it does
+     * not list dead letters that were stored together.
+     */
     #takeDeadLetters() {
         const most = this.#job.maxDoneRanges === undefined ? 1 : maxDeadLetters;
         let [count, chars] = [0, 0];
@@ -122,14 +128,15 @@ class PoolCommitter {
         return this.#deadLetters.splice(0, count);
     }
     /**
-     * Stores a partition's letters together with a commit of just their offsets. The server takes that only while none of them
-     * is done, so there is never a second letter, and after any failure the letters can be tried one by one.
+     * Stores a partition's dead letters together with a commit of just their offsets. The server accepts that only while none of
+     * those offsets is done. So no record gets a second dead letter, and after any failure they can safely be tried one by one.
      */
     async #commitDeadLetters({ lease }, deadLetters) {
         const together = deadLetters.length > 1 && !lease.lost && !(await this.#commits.transact([toCommit(lease, deadLetters)]).catch(() => true));
         for (const deadLetter of deadLetters)
             deadLetter.complete(together || (await this.#commitAlone(deadLetter)));
     }
+    /** Stores one dead letter with a transaction of its own, and returns whether it is stored. */
     async #commitAlone(deadLetter) {
         const { lease, window } = deadLetter.source;
         if (lease.lost)
@@ -139,18 +146,18 @@ class PoolCommitter {
                 return true;
         }
         catch (error) {
-            // If the server has refused the ranges of the progress, it has no room for this one either.
+            // If the server has refused to store the partition's done ranges, it has no space for this offset's range either.
             const crowded = lease.committed?.done.length === 0 && window.progress().done.length > 0;
             if (!(crowded && (0, errors_js_1.hasCode)(error, "invalid-argument")))
                 throw error;
         }
-        // The letter of a record that is erased is refused as fenced too. Only the position shows what has happened.
+        // The dead letter of an erased record is refused as fenced too, so only the consumer's position shows what has happened.
         return this.#commits.isDone(lease, deadLetter.offset);
     }
 }
 exports.PoolCommitter = PoolCommitter;
 const isNew = ({ nextOffset, done }, committed) => nextOffset !== committed?.nextOffset || (0, ranges_js_1.changedSince)(done, committed.done).length > 0;
-/** Returns the first forms of letters, with a commit that leaves the position where it is. */
+/** Returns a commit with the first variant of each dead letter. It marks their offsets as done, and does not move the position. */
 function toCommit(lease, deadLetters) {
     const done = deadLetters.map(({ offset }) => [offset, offset]).sort(([a], [b]) => a - b);
     return { lease, nextOffset: lease.position, done, records: deadLetters.flatMap(({ variants }) => variants.slice(0, 1)) };

@@ -3,19 +3,19 @@ import type { Job } from "./job.js";
 import { PageCache } from "./pages.js";
 import type { CommitSource, PoolCommitter } from "./pool_commits.js";
 import { Window } from "./window.js";
-/** What a partition needs from the worker that holds it. */
+/** What a partition needs from its worker's dispatcher. */
 export interface PoolContext {
     job: Job;
     claims: Claims;
     committer: PoolCommitter;
-    /** Says that a record may be ready to start. */
+    /** Starts calls if there are free permits. A partition calls it whenever a record may have become ready. */
     startReadyCalls(): void;
-    /** Returns a number that stands for a record key. */
+    /** Hashes a record key. */
     hash(key: string): number;
 }
-/** An attempt that is under way. */
+/** A handler call in flight. */
 export interface Call {
-    /** What it blocks: the hash of its key, or else its offset as a negative number. */
+    /** Calls with the same id must not overlap. It is the hash of the record key, or without a key the offset as a negative number. */
     id: string | number;
     retry: boolean;
     began: number;
@@ -27,27 +27,27 @@ export declare class PoolPartition implements CommitSource {
     readonly window: Window;
     readonly pages: PageCache;
     readonly calls: Set<Call>;
-    /** When it was claimed, until its first call begins. */
+    /** When the partition was claimed. It is undefined once its first call has begun. */
     unstartedSince: number | undefined;
     uncommitted: number;
     committedAt: number;
-    /** It starts nothing more, and is given back when its calls have ended. */
+    /** If true, the partition starts no more calls, and is released when its running calls have ended. */
     draining: boolean;
     constructor(pool: PoolContext, { lease, claim, atEnd }: LeaseGrant, oldCalls: Call[]);
     get leaving(): boolean;
-    /** It has no open record, and none to read. */
+    /** True if the partition has no open record, and none to read. */
     get idle(): boolean;
-    /** It has work, and goes on with it. */
+    /** True if the partition has work, and is neither being drained nor released. */
     get active(): boolean;
-    /** All of its open records wait for others, and it looks for one that can start. */
+    /** True if all open records wait for others, and the partition is reading ahead to find one that can start. */
     get readsPastRun(): boolean;
-    /** Holds the partition until it is given back, and its calls have ended. */
+    /** Works on the partition until it is released, and its calls have ended. */
     run(): Promise<void>;
     /** Starts an attempt if a record is ready for one. */
     start(mayRetry: boolean): Call | undefined;
-    /** Begins a drain, or calls it off. */
+    /** Begins or cancels a drain. */
     drain(draining: boolean): void;
-    /** Starts nothing more, and gives the partition back when its calls have ended. */
+    /** Starts no more calls, and releases the partition when its running calls have ended. Unlike a drain, this cannot be cancelled. */
     leave(): void;
     reportTrimmed(): void;
 }

@@ -1,11 +1,11 @@
 "use strict";
-// The offsets that are done ahead of a position.
+// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.changedSince = exports.formatRanges = void 0;
 exports.parseRanges = parseRanges;
 exports.search = search;
 exports.covers = covers;
-/** Reads a text such as "12-40,42". */
+/** Parses a text such as "12-40,42". */
 function parseRanges(text = "") {
     return (text ? text.split(",") : []).map((range) => {
         const [first, last = first] = range.split("-");
@@ -14,7 +14,10 @@ function parseRanges(text = "") {
 }
 const formatRanges = (ranges) => ranges.map(([first, last]) => (first === last ? first : `${first}-${last}`)).join();
 exports.formatRanges = formatRanges;
-/** Returns the index of the first item for which `isReached` holds, as it must for all later ones; or else the length. */
+/**
+ * Returns the index of the first item for which `isReached` holds, or the length if there is none. This is a binary search, so
+ * `isReached` must also hold for all later items.
+ */
 function search(items, isReached) {
     let [low, high] = [0, items.length];
     while (low < high) {
@@ -31,6 +34,6 @@ function covers(ranges, first, last = first) {
     const range = ranges[search(ranges, ([, end]) => end >= last)];
     return range !== undefined && range[0] <= first;
 }
-/** Returns the ranges that are new or have grown. They stay whole, so they are never more than the server takes. */
+/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
 const changedSince = (ranges, earlier = []) => ranges.filter(([first, last]) => !covers(earlier, first, last));
 exports.changedSince = changedSince;

@@ -3,13 +3,13 @@ import type { PartitionLease } from "./claim.js";
 import { type Commits } from "./commit.js";
 import type { Job } from "./job.js";
 import type { RecordPage } from "./pages.js";
-/** A page on its way through a round. Its records are removed as they are committed. */
+/** A page of one partition, with the results of its handler calls. Its records are removed as they are committed. */
 export interface HandlerBatch {
     lease: PartitionLease;
     page: RecordPage;
-    /** Of each record that is done and not committed. */
+    /** The results of each record that is handled and not committed yet. */
     results: Outgoing[][];
-    /** Why the record after those has failed. Anything can be thrown, even undefined. */
+    /** The error of the record after those. It is wrapped, because anything can be thrown, even undefined. */
     failure?: {
         error: unknown;
     };
@@ -17,9 +17,13 @@ export interface HandlerBatch {
     failures: number;
 }
 /**
- * Commits a round with as few requests as the server's limits allow. If it refuses the results of a single record, that is
- * a failed attempt where dead letters are kept. Otherwise no retry could help, and the refusal is thrown.
+ * Commits a round with as few requests as the server's limits allow. If the server refuses the results of a single record, and
+ * there is a dead-letter topic, that counts as a failed attempt. Without that topic no retry could help, so the refusal is
+ * thrown.
  */
 export declare function commitRound(job: Job, commits: Commits, round: HandlerBatch[]): Promise<void>;
-/** Commits the first `count` records of a turn. It throws the refusal of a single record, which is then the first. */
+/**
+ * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
+ * that record is then the batch's first.
+ */
 export declare function commitInHalves(commits: Commits, batch: HandlerBatch, count: number): Promise<void>;

@@ -2,14 +2,17 @@ import { type ClaimPolicy } from "./claim_policy.js";
 import type { Inbox } from "./inbox.js";
 import type { Job } from "./job.js";
 import type { HandlerBatch } from "./results.js";
-/** A round ends after so much time, or so many results. Then its work is committed, and other partitions get their turn. */
+/**
+ * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
+ * served.
+ */
 export declare const roundMs = 1000;
-/** Commits the calls before a slow one, which is in the `current` turn. It takes over the `finished` turns. */
+/** Commits the calls before a slow call, which belongs to the `current` batch. The round no longer tracks the `finished` batches. */
 type CommitEarly = (finished: HandlerBatch[], current: HandlerBatch) => Promise<void>;
 export declare class Round {
     #private;
     constructor(job: Job, policy: ClaimPolicy, inbox: Inbox, commitEarly: CommitEarly);
-    /** Handles the pages that `next` returns. Returns the turns that have yet to be committed. */
+    /** Handles the batches that `next` returns, until the round ends. Returns those that have yet to be committed. */
     run(next: () => HandlerBatch | undefined): Promise<HandlerBatch[]>;
 }
 export {};

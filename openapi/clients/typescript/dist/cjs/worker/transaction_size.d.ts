@@ -15,6 +15,6 @@ export type Group<T> = {
     alone: T;
     counts: number[];
 };
-/** No source is in two groups, so the groups can be committed in parallel. */
+/** Divides sources into groups that keep to the limits. No source is in two groups, so the groups can be committed in parallel. */
 export declare function splitForTransactions<T extends Source>(job: Job, sources: T[]): Promise<Group<T>[]>;
 export {};

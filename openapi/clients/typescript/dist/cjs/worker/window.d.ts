@@ -4,16 +4,19 @@ export interface Taken {
     offset: number;
     key: string | number | undefined;
     failures: number;
-    /** It was the newest untried record, so the next such starts will be at the offsets before it. */
+    /** True if it was the newest untried record. The next such records will then come from the offsets before it. */
     newest: boolean;
 }
 export declare class Window {
     #private;
-    /** It begins with a claim's first offset and ranges, and stays one below the server's `maxRanges`, so that every commit fits. */
+    /**
+     * `first` and `done` are a claim's first offset and done ranges. The window stays one below the server's limit `maxRanges`, so
+     * that every commit fits.
+     */
     constructor(first: number, done: Range[], maxRanges: number);
-    /** The offset from which to read on. It is never a done one. */
+    /** The offset at which reading continues. It is never one that is done. */
     get next(): number;
-    /** The lowest open offset, or else where reading is. */
+    /** The lowest open offset, or `next` if no record is open. */
     get position(): number;
     /** The number of open records. */
     get length(): number;
@@ -22,37 +25,49 @@ export declare class Window {
     get failing(): number;
     /** How many more runs may fit. */
     get room(): number;
-    /** Then the caller should start at most one attempt a second. */
+    /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
     get braked(): boolean;
-    /** Then the caller should read on even while untried records are ready, so that the newest record is a new one. */
+    /**
+     * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
+     * records are ready. That lets `take` try newer records beyond the burst.
+     */
     get wary(): boolean;
     /**
      * Opens a record, unless it is open or done already. Records must come in ascending order. Returns false if it does not
      * fit. The caller must then neither add a later record nor pass this one, which would count it as done.
      */
     add(offset: number, key: string | number | undefined): boolean;
-    /** Says that reading has reached an offset. Whatever was not added before it is done. */
+    /** Notes that reading has reached an offset. Every earlier offset that was not added counts as done. */
     pass(offset: number): void;
     /** Like `pass`, but returns how many of the offsets that it passes were not done yet. */
     skip(offset: number): number;
     canTake(mayRetry: boolean): boolean;
     /**
-     * Starts a record. Retries go first, and untried records follow from the oldest on. While the window is wary, the oldest
-     * and the newest untried record take turns. While it is braked, the newest goes before all others.
+     * Starts a record. Retries go first, followed by untried records, oldest first. While the window is wary, it alternates between
+     * the oldest and the newest untried record. While it is braked, the newest untried record goes before all others.
      */
     take(mayRetry: boolean): Taken | undefined;
-    /** Delays a record that is under way, until `wake`. */
+    /** Counts a failed attempt, and delays the record until `wake` is called. It ignores a record that is not in flight. */
     fail(offset: number): void;
-    /** Like `fail`, for a record whose attempt was never made. */
+    /** Like `fail`, but counts no failure. It is for a record whose attempt was never made. */
     postpone(offset: number): void;
     wake(offset: number): void;
-    /** Makes the first record of a run done. One that was not accepted was erased or trimmed, which does not end the brake. */
+    /**
+     * Marks the first record of a run as done. `accepted` is false if the handler has not succeeded with it, as when it was erased
+     * or trimmed. Only a success closes the circuit breaker.
+     */
     finish(offset: number, accepted: boolean): void;
-    /** Finishes a record that has become a dead letter. Its key may then be hopeless. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
     giveUp(offset: number): void;
-    /** Tells whether a record's key has had a letter and no success since, while others have succeeded: it is no outage. */
+    /**
+     * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
+     * general outage.
+     */
     isHopeless(offset: number): boolean;
-    /** Tells whether a record that has just failed should become a dead letter at once, because all other keys wait for room. */
+    /**
+     * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
+     * has filled the window, from blocking all other keys.
+     */
     sheds(offset: number): boolean;
     unbrake(): void;
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */

@@ -1,55 +1,60 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Window = void 0;
-// Which records of a partition may be handled at once, and what can be committed. It is a port of store/window, which
-// gives the reasons for its rules, and passes the same cases. It has no clock, makes no request, and keeps no content.
+// A window tracks the open records of one partition: those that have been read, and are not finished. It decides which of them
+// may be handled concurrently, and which offsets can be committed. It has no clock, makes no request, and keeps no content.
+//
+// It is a port of the Go package store/window, which gives the reasons for its rules, and passes the same test cases.
 const ranges_js_1 = require("./ranges.js");
 /** How far beyond its `nextOffset` a position can store offsets. */
 const maxAhead = 1_000_000;
-/** So many first attempts that fail in a row brake a window. */
+/** The window's circuit breaker opens when this many first attempts have failed since the last success. It is then `braked`. */
 const brakeAfter = 10;
-/** After a first attempt has failed, so many must succeed before the window is no longer wary. */
+/** After a first attempt has failed, the window is `wary` until this many first attempts have succeeded. */
 const waryFor = 10;
 class Window {
     #size;
-    /** Ascending, because they are added in that order. */
+    /** The runs in offset order, which is the order in which they are added. */
     #runs = new Set();
     #byFirst = new Map();
     #keys = new Map();
     #lowest;
-    /** The runs after the lowest. A new iterator would have to skip all that were deleted. */
+    /** An iterator over the runs after the lowest. It is kept, because a new iterator would have to skip all deleted entries. */
     #higher = this.#runs.values();
     #newestRun;
     #length = 0;
     #failing = 0;
-    /** Every offset before it is open or done. */
+    /** The next offset to read. Every offset before it is open or done. */
     #next = 0;
-    /** The claim's done ranges that reading has not reached. */
+    /** The ranges that were done before the claim, and that reading has not reached yet. */
     #ahead;
-    /** No run has been opened since reading passed one of those ranges. */
+    /** True if no run has been opened since reading passed one of those ranges. */
     #afterGap = false;
-    /** The ready runs: the least failed first, and among those the oldest. */
+    /** The two queues of ready runs. Each is sorted by the number of failures, and then by offset. */
     #untried = [];
     #retries = [];
     #attempts = 0;
-    /** The highest number of an accepted attempt. */
+    /** The highest number of an attempt that has succeeded. */
     #accepted = 0;
-    /** First attempts that have failed since the last success. */
+    /** The number of first attempts that have failed since the last success. */
     #failed = 0;
-    /** How many more first attempts must succeed. */
+    /** How many more first attempts must succeed before the window is no longer wary. */
     #wary = 0;
     #tookNewest = false;
-    /** It begins with a claim's first offset and ranges, and stays one below the server's `maxRanges`, so that every commit fits. */
+    /**
+     * `first` and `done` are a claim's first offset and done ranges. The window stays one below the server's limit `maxRanges`, so
+     * that every commit fits.
+     */
     constructor(first, done, maxRanges) {
         this.#size = maxRanges - 1;
         this.#ahead = [...done];
         this.pass(first);
     }
-    /** The offset from which to read on. It is never a done one. */
+    /** The offset at which reading continues. It is never one that is done. */
     get next() {
         return this.#next;
     }
-    /** The lowest open offset, or else where reading is. */
+    /** The lowest open offset, or `next` if no record is open. */
     get position() {
         return this.#lowest?.first ?? this.#next;
     }
@@ -68,11 +73,14 @@ class Window {
     get room() {
         return this.#inReach(this.#next) ? this.#free : 0;
     }
-    /** Then the caller should start at most one attempt a second. */
+    /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
     get braked() {
         return this.#failed >= brakeAfter;
     }
-    /** Then the caller should read on even while untried records are ready, so that the newest record is a new one. */
+    /**
+     * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
+     * records are ready. That lets `take` try newer records beyond the burst.
+     */
     get wary() {
         return this.#wary > 0;
     }
@@ -97,7 +105,7 @@ class Window {
         this.pass(offset + 1);
         return true;
     }
-    /** Says that reading has reached an offset. Whatever was not added before it is done. */
+    /** Notes that reading has reached an offset. Every earlier offset that was not added counts as done. */
     pass(offset) {
         this.#next = Math.max(this.#next, offset);
         for (let range = this.#ahead[0]; range && range[0] <= this.#next; range = this.#ahead[0]) {
@@ -119,8 +127,8 @@ class Window {
         return this.#untried.length > 0 || (mayRetry && this.#retries.length > 0);
     }
     /**
-     * Starts a record. Retries go first, and untried records follow from the oldest on. While the window is wary, the oldest
-     * and the newest untried record take turns. While it is braked, the newest goes before all others.
+     * Starts a record. Retries go first, followed by untried records, oldest first. While the window is wary, it alternates between
+     * the oldest and the newest untried record. While it is braked, the newest untried record goes before all others.
      */
     take(mayRetry) {
         let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
@@ -134,7 +142,7 @@ class Window {
         run.began = ++this.#attempts;
         return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
     }
-    /** Delays a record that is under way, until `wake`. */
+    /** Counts a failed attempt, and delays the record until `wake` is called. It ignores a record that is not in flight. */
     fail(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.state !== "in flight")
@@ -147,7 +155,7 @@ class Window {
         this.#failed++;
         this.#failing++;
     }
-    /** Like `fail`, for a record whose attempt was never made. */
+    /** Like `fail`, but counts no failure. It is for a record whose attempt was never made. */
     postpone(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.state === "in flight")
@@ -158,7 +166,10 @@ class Window {
         if (run?.state === "delayed")
             this.#makeReady(run);
     }
-    /** Makes the first record of a run done. One that was not accepted was erased or trimmed, which does not end the brake. */
+    /**
+     * Marks the first record of a run as done. `accepted` is false if the handler has not succeeded with it, as when it was erased
+     * or trimmed. Only a success closes the circuit breaker.
+     */
     finish(offset, accepted) {
         const run = this.#byFirst.get(offset);
         if (!run)
@@ -182,19 +193,25 @@ class Window {
         if (following && wasFirstOfKey)
             this.#makeReady(following);
     }
-    /** Finishes a record that has become a dead letter. Its key may then be hopeless. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
     giveUp(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.key && run.failures > 0)
             run.key.suspect ||= run.firstFailed;
         this.finish(offset, false);
     }
-    /** Tells whether a record's key has had a letter and no success since, while others have succeeded: it is no outage. */
+    /**
+     * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
+     * general outage.
+     */
     isHopeless(offset) {
         const suspect = this.#byFirst.get(offset)?.key?.suspect ?? 0;
         return suspect > 0 && this.#accepted > suspect;
     }
-    /** Tells whether a record that has just failed should become a dead letter at once, because all other keys wait for room. */
+    /**
+     * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
+     * has filled the window, from blocking all other keys.
+     */
     sheds(offset) {
         return this.isHopeless(offset) && this.room === 0;
     }
@@ -278,7 +295,10 @@ class Window {
     #sortedIndex(run) {
         return (0, ranges_js_1.search)(this.#readyQueueFor(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
     }
-    /** A run always fits after one of the claim's ranges, or a restart could leave no room to read past failing records. */
+    /**
+     * How many more runs fit. One always fits after one of the claim's done ranges, or a restart could leave no space to read past
+     * failing records.
+     */
     get #free() {
         return Math.max(this.#size - this.#runs.size - this.#ahead.length, !this.#lowest || this.#afterGap ? 1 : 0);
     }

@@ -1,7 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.runWorkers = runWorkers;
-// Workers: they call a handler for each record of a consumer, and commit what is done. This file starts them.
+// Starts the workers of `work` and `transform`. A worker calls a handler for each record of a consumer, and commits what is done.
 const errors_js_1 = require("../errors.js");
 const json_js_1 = require("../json.js");
 const limits_js_1 = require("../limits.js");
@@ -18,7 +18,7 @@ const page_limits_js_1 = require("./page_limits.js");
 const pool_js_1 = require("./pool.js");
 const serial_js_1 = require("./serial.js");
 const maxConcurrency = 256;
-/** Runs workers until they are stopped, have done all of a closed topic, or something fails for good. */
+/** Runs workers until they are stopped, have finished a closed topic, or fail permanently. */
 async function runWorkers(target, handle, options) {
     const { concurrency = 1, workers = 1, maxAttempts = 10, deadLetterTopic, signal } = options;
     const [topic, consumer] = [(0, slips_js_1.nameOf)("topic", target.topic), (0, slips_js_1.nameOf)("consumer", target.consumer)];
@@ -86,7 +86,7 @@ function checkConcurrency(concurrency, workers, transforms) {
     if (workers > 1)
         throw (0, errors_js_1.invalid)("concurrency cannot be combined with several workers; it already covers all partitions");
 }
-/** Asks the server what the workers have to know before their first claim. */
+/** Fetches the server's capabilities and checks the dead-letter topic, before the workers' first claim. */
 async function prepare(job, transforms) {
     const { server, claim, stop } = job;
     const { concurrency = 1, deadLetterTopic } = job.options;
@@ -96,8 +96,8 @@ async function prepare(job, transforms) {
         const limits = await (0, limits_js_1.fetchLimits)(server, Infinity, stop);
         if (concurrency > 1)
             limits.require("done", "concurrency", "0.7");
-        // A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
-        // Every server that releases by generation accepts it.
+        // A gateway cannot close topics, but needs this field too: only with it does it split up a crashed worker's partitions. Every
+        // server that releases by generation accepts the field.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
         job.onGateway = limits.isGateway;
@@ -116,7 +116,7 @@ async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 }
     if (workers <= 1)
         return;
     const request = { member: "partitions", deadline: Infinity, signal: stop };
-    const described = await server.call("GET", (0, server_js_1.path)("topics", topic), request).catch(() => { }); // the claim says what is wrong
+    const described = await server.call("GET", (0, server_js_1.path)("topics", topic), request).catch(() => { }); // the claim reports any error
     if (!described || workers <= described.partitions)
         return;
     const { partitions } = described;
