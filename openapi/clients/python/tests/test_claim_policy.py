@@ -65,14 +65,14 @@ class ClaimPolicyTest(unittest.TestCase):
         policy = ClaimPolicy(releases_by_generation=True, starts_idle=True)
         policy.note_claim(NOW, [0], held=1)
         policy.note_handler_time(0)
-        self.assertEqual(policy.plan_claim(NOW, free_places=1, max_records=500), (2, 500))
+        self.assertEqual(policy.plan_claim(NOW, free_permits=1, max_records=500), (2, 500))
 
         policy.note_write(NOW, 0.1)
-        self.assertEqual(policy.plan_claim(NOW, free_places=1, max_records=500), (256, 500), "after a slow write")
+        self.assertEqual(policy.plan_claim(NOW, free_permits=1, max_records=500), (256, 500), "after a slow write")
 
     def test_old_server(self):
         policy = policy_after_claim(65, releases_by_generation=False)
-        self.assertEqual(policy.plan_claim(NOW, free_places=32, max_records=500), (1, 500))
+        self.assertEqual(policy.plan_claim(NOW, free_permits=32, max_records=500), (1, 500))
         self.assertTrue(policy.keeps_idle_partitions(NOW))
 
     def test_assuming_the_end_of_a_partition(self):
@@ -107,4 +107,4 @@ class ClaimPolicyTest(unittest.TestCase):
         ]:
             with self.subTest(name):
                 policy = policy_after_claim(partitions, call_ms)
-                self.assertEqual(policy.may_read_on(NOW, NOW - ms_since_first_call / 1000), expected)
+                self.assertEqual(policy.may_read_next_page(NOW, NOW - ms_since_first_call / 1000), expected)

@@ -101,7 +101,7 @@ class ClientTest(unittest.TestCase):
     def test_callbacks_send(self) -> None:
         """Also when there is no room for more records."""
         topic = self.topic()
-        with mock.patch("oncelog._producer.producer._MAX_UNSETTLED", 10), Client(self.server.url) as log:
+        with mock.patch("oncelog._producer.producer._MAX_PENDING_RECORDS", 10), Client(self.server.url) as log:
             for n in range(100):
                 log.send(topic, n).add_done_callback(lambda _: log.send(topic, "stored"))
         self.assertEqual(self.values(topic).count("stored"), 100)
@@ -120,7 +120,7 @@ class ClientTest(unittest.TestCase):
         """If the program goes on after Ctrl-C, its records are all stored."""
         topic = self.topic()
         with Client(self.server.url) as log:
-            submit = log._parts.producer._workers.submit
+            submit = log._parts.producer._sender_threads.submit
 
             def interrupted(*work: Any) -> None:
                 submit(*work)
@@ -128,7 +128,7 @@ class ClientTest(unittest.TestCase):
 
             for _ in range(50):
                 log.flush()
-                with mock.patch.object(log._parts.producer._workers, "submit", interrupted), contextlib.suppress(KeyboardInterrupt):
+                with mock.patch.object(log._parts.producer._sender_threads, "submit", interrupted), contextlib.suppress(KeyboardInterrupt):
                     log.send(topic, "tick")
                 for _ in range(10):
                     log.send(topic, "tock")

@@ -13,7 +13,7 @@ import test_worker
 from oncelog import AsyncClient
 from oncelog._limits import Limits
 from oncelog._worker.claim_policy import ClaimPolicy
-from oncelog._worker.serial import Serial
+from oncelog._worker.serial import SerialDispatcher
 
 
 class Case(test_worker.Case):
@@ -181,9 +181,9 @@ class PromptTest(Case):
                 begun.add(record.offset), self.wait_for(lambda: len(serial[0]._pages) == 2)
             tx.send(out, record.value)
 
-        begun, serial, log, run = set(), [], self.intercepted(note), Serial.run
+        begun, serial, log, run = set(), [], self.intercepted(note), SerialDispatcher.run
         with (
-            mock.patch.object(Serial, "run", lambda loop: serial.append(loop) or run(loop)),
+            mock.patch.object(SerialDispatcher, "run", lambda loop: serial.append(loop) or run(loop)),
             mock.patch("oncelog._worker.lease.MAX_PAGE_AGE", 50),
             ThreadPoolExecutor(1) as pool,
         ):

@@ -6,11 +6,11 @@ from unittest import mock
 
 from oncelog._worker.claim_policy import ClaimPolicy
 from oncelog._worker.job import Options
-from oncelog._worker.lease import Lease, Page
-from oncelog._worker.pool import Dispatcher
-from oncelog._worker.pool_partition import Share
+from oncelog._worker.lease import PartitionLease, RecordPage
+from oncelog._worker.pool import PoolDispatcher
+from oncelog._worker.pool_partition import PoolPartition
 
-PARTITIONS, PLACES = 100, 10
+PARTITIONS, PERMITS = 100, 10
 
 
 class WideClaimTest(unittest.TestCase):
@@ -27,23 +27,23 @@ class WideClaimTest(unittest.TestCase):
         policy.note_handler_time(handler_time)
 
         self.claims = mock.Mock(policy=policy, is_over=lambda: False, may_keep=lambda _: False)
-        self.job = mock.Mock(halted=False, options=Options(concurrency=PLACES), start_call=self.start_call)
-        self.dispatcher = Dispatcher(self.job, self.claims)
+        self.job = mock.Mock(halted=False, options=Options(concurrency=PERMITS), start_call=self.start_call)
+        self.dispatcher = PoolDispatcher(self.job, self.claims)
         for partition in range(PARTITIONS):
-            lease = Lease("member", partition, 1, 30, None, records, "", 0)
-            page = Page(lease, [{"offset": offset} for offset in range(records)], records)
-            self.dispatcher._shares.append(Share(page, 500, assumes_end=True))
+            lease = PartitionLease("member", partition, 1, 30, None, records, "", 0)
+            page = RecordPage(lease, [{"offset": offset} for offset in range(records)], records)
+            self.dispatcher._partitions.append(PoolPartition(page, 500, assumes_end=True))
         self.dispatcher._step()
 
-    def start_call(self, turn):
-        self.running.append((turn, future := Future()))
+    def start_call(self, batch):
+        self.running.append((batch, future := Future()))
         return future
 
     def end_calls(self, after):
         self.now += after
         ending, self.running = self.running, []
-        for turn, future in ending:
-            turn.results, turn.took = [[]], self.handler_time
+        for batch, future in ending:
+            batch.results, batch.took = [[]], self.handler_time
             future.set_result(None)
             self.dispatcher._inbox.get_nowait()()
         self.dispatcher._step()
@@ -52,7 +52,7 @@ class WideClaimTest(unittest.TestCase):
         return [call.args[0].args for call in self.job.start.call_args_list if call.args[0].func is function]
 
     def commit_sizes(self):
-        return [len(progress) for progress, _ in self.requests(self.claims.commits.commit_letters)]
+        return [len(progress) for progress, _ in self.requests(self.claims.commits.commit_with_dead_letters)]
 
     def test_fast_calls_share_one_commit(self):
         self.claim(records=1)
@@ -71,12 +71,12 @@ class WideClaimTest(unittest.TestCase):
         self.claim(records=50)
         for _ in range(13):
             self.end_calls(after=0.01)
-        self.assertEqual(self.commit_sizes(), [PLACES])
+        self.assertEqual(self.commit_sizes(), [PERMITS])
 
     def test_slower_calls_are_committed_at_once(self):
         self.claim(records=1, handler_time=0.01)
         self.end_calls(after=0.01)
-        self.assertEqual(self.commit_sizes(), [PLACES])
+        self.assertEqual(self.commit_sizes(), [PERMITS])
 
     def test_partition_is_read_on_only_when_no_record_waits_there(self):
         self.claim(records=3)
@@ -84,4 +84,4 @@ class WideClaimTest(unittest.TestCase):
         self.assertEqual(self.requests(self.claims.read), [])
 
         self.end_calls(after=0.3)
-        self.assertEqual(len(self.requests(self.claims.read)), PLACES)
+        self.assertEqual(len(self.requests(self.claims.read)), PERMITS)

@@ -13,11 +13,11 @@ from test_worker import Case
 
 from oncelog import AsyncClient, Client, Error
 from oncelog._blame import find_producer_error
-from oncelog._transport.working_routes import Routes
+from oncelog._transport.working_routes import WorkingRoutes
 from oncelog._worker.job import Options
-from oncelog._worker.lease import Lease, Page
-from oncelog._worker.pool import Dispatcher
-from oncelog._worker.pool_partition import Share
+from oncelog._worker.lease import PartitionLease, RecordPage
+from oncelog._worker.pool import PoolDispatcher
+from oncelog._worker.pool_partition import PoolPartition
 
 KINDS = ("serial", "workers", "concurrent", "transform", "asyncio", "asyncio-concurrent", "asyncio-transform")
 
@@ -88,9 +88,9 @@ class RouteTest(Case):
             ("/producers/a", "/producers/a/bookmarks", False),
             ("/topics", "/topics/a", False),
         ]:
-            routes = Routes()
+            routes = WorkingRoutes()
             routes.note_success("GET", worked)
-            self.assertEqual(routes.may_come_back("GET", other, 404), is_same, f"{other} after {worked}")
+            self.assertEqual(routes.is_lost_by_proxy("GET", other, 404), is_same, f"{other} after {worked}")
 
 
 class RedirectingProxy(httpx.HTTPTransport):
@@ -301,13 +301,13 @@ class RetryTest(WorkerCase):
 
     def test_failure_ends_a_drain(self):
         """The partition's next holder would count the attempts from the start."""
-        page = Page(Lease("member", 0, 1, 30, None, 1, "", 0), [{"offset": 0}], 1)
-        share, claims = Share(page, 500, assumes_end=True), mock.Mock()
-        dispatcher = Dispatcher(mock.Mock(halted=False, options=Options(concurrency=4)), claims)
-        dispatcher._shares.append(share)
-        share.take_place(may_retry=True), share.startable(), share.take_progress(at_once=True)
+        page = RecordPage(PartitionLease("member", 0, 1, 30, None, 1, "", 0), [{"offset": 0}], 1)
+        partition, claims = PoolPartition(page, 500, assumes_end=True), mock.Mock()
+        dispatcher = PoolDispatcher(mock.Mock(halted=False, options=Options(concurrency=4)), claims)
+        dispatcher._partitions.append(partition)
+        partition.acquire_permit(may_retry=True), partition.startable(), partition.take_progress(at_once=True)
 
-        share.leaving_since = time.monotonic()
-        share.window.fail(0)
-        dispatcher._consider_leaving(share)
-        self.assertEqual((share.leaving_since, claims.give_back.call_count), (None, 0))
+        partition.draining_since = time.monotonic()
+        partition.window.fail(0)
+        dispatcher._drain_or_release(partition)
+        self.assertEqual((partition.draining_since, claims.release.call_count), (None, 0))

@@ -109,7 +109,7 @@ class LifetimeTest(Case):
         cancelled = """
             async def main():
                 asyncio.create_task(log.send(topic, "x" * 200))
-                while not log._client._parts.producer._unsettled:
+                while not log._client._parts.producer._pending:
                     await asyncio.sleep(0)
             log._client._server.http.event_hooks["request"] = [lambda _: time.sleep(0.5)]
             asyncio.run(main())

@@ -118,10 +118,10 @@ class SnapshotTest(Case):
         """Sends each value from the state that the client has now, as copies of a snapshot would."""
         topic = self.topic()
         log.send(topic, "start").result(), log._producer.drain()
-        lane, batches = log._producer._lanes[topic][0], log._producer._batches
-        identity, place, clocks = lane.producer, lane.place, dict(vars(lane.producer))
+        queue, batches = log._producer._queues[topic][0], log._producer._batch_sender
+        identity, place, clocks = queue.producer_id, queue.position, dict(vars(queue.producer_id))
         for value in values:
-            lane.producer, batches._producer, lane.place = identity, identity, place
+            queue.producer_id, batches._producer_id, queue.position = identity, identity, place
             vars(identity).update(clocks)
             yield
             log.send(topic, value).result(), log._producer.drain()
@@ -139,11 +139,11 @@ class SnapshotTest(Case):
     def test_copy_that_one_partition_reveals_counts_for_all(self):
         topic, log = self.topic(partitions=2), self.log
         log.send(topic, "start", partition=0), log.send(topic, "start", partition=1), log._producer.drain()
-        lanes = log._producer._lanes[topic].values()
-        places = [lane.place for lane in lanes]
+        queues = log._producer._queues[topic].values()
+        places = [queue.position for queue in queues]
         log.send(topic, "other", partition=0), log.send(topic, "visit", partition=1), log._producer.drain()
-        for lane, place in zip(lanes, places, strict=True):  # from here on, the client is a copy
-            lane.place = place
+        for queue, place in zip(queues, places, strict=True):  # from here on, the client is a copy
+            queue.position = place
         acks = [log.send(topic, "visit", partition=partition).result() for partition in (0, 1)]
         self.assertEqual(acks, [Ack(0, 2, False), Ack(1, 2, False)])
 

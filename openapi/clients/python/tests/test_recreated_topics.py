@@ -9,7 +9,7 @@ from test_positions import RollbackCase
 
 from oncelog import Client, Error
 from oncelog._record import partition_of
-from oncelog._topics import Shape, _reconcile
+from oncelog._topics import TopicMetadata, _reconcile
 
 KEYS = [str(n) for n in range(12)]
 KEY_OF_LAST_PARTITION = next(key for key in KEYS if partition_of(key, 3) == 2)
@@ -126,7 +126,7 @@ class RecreatedTopicTest(StoppedClockCase):
             self.now += 3600
 
     def test_missing_topic_keeps_a_recent_count(self):
-        known, missing = _reconcile(None, Shape(6, 1, 0, topic_id="a")), Shape(3, 1, 0, exists=False)
+        known, missing = _reconcile(None, TopicMetadata(6, 1, 0, topic_id="a")), TopicMetadata(3, 1, 0, exists=False)
         self.assertEqual(_reconcile(known, missing).partitions, 6)
         self.now += 61
         self.assertEqual(_reconcile(known, missing).partitions, 3)

@@ -141,7 +141,7 @@ class HandlerTest(Case):
         def handle(_, tx):
             began.set()
             cancelled.wait(60)
-            _threads.settle(late_send, lambda: tx.send(self.out, 1))
+            _threads.complete_future(late_send, lambda: tx.send(self.out, 1))
 
         async def cancel_worker():
             async with AsyncClient(self.server.url) as log:

@@ -15,7 +15,7 @@ class StreamTest(Case):
     flags = ("--stream-prefix", "chat.", "--auto-create-topics", "12")
 
     def assertForgotten(self, log):
-        self.assertEqual((log._producer._lanes, log._producer._unsettled, log._topics._known), ({}, {}, {}))
+        self.assertEqual((log._producer._queues, log._producer._pending, log._topics._known), ({}, {}, {}))
 
     def test_close_flushes_and_forgets(self):
         topic = "chat." + self.name

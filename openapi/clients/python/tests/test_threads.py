@@ -8,11 +8,11 @@ from contextvars import copy_context
 
 from test_calls import Case
 
-from oncelog._runtime.threads import settle
+from oncelog._runtime.threads import complete_future
 
 
 def start_with_context(call, outcome):
-    threading.Thread(target=copy_context().run, args=(settle, outcome, call), daemon=True).start()
+    threading.Thread(target=copy_context().run, args=(complete_future, outcome, call), daemon=True).start()
 
 
 class InheritedContextTest(Case):

@@ -16,10 +16,10 @@ class Limits:
 
     @staticmethod
     def ask(server: Server, deadline: float, stop: Stopped | None) -> Limits:
-        answer = server.call("GET", "/limits", "maxBodyBytes", deadline, stop)
-        prefixes = tuple(stream["prefix"] for stream in answer.get("streamPrefixes") or ())
-        capabilities = frozenset(answer.get("capabilities", ()))
-        return Limits(capabilities, prefixes, answer.get("autoCreateTopics") or 0, answer.get("maxDoneRanges"))
+        response = server.call("GET", "/limits", "maxBodyBytes", deadline, stop)
+        prefixes = tuple(stream["prefix"] for stream in response.get("streamPrefixes") or ())
+        capabilities = frozenset(response.get("capabilities", ()))
+        return Limits(capabilities, prefixes, response.get("autoCreateTopics") or 0, response.get("maxDoneRanges"))
 
     @property
     def closes_topics(self) -> bool:

@@ -10,71 +10,83 @@ import json
 from typing import Any, NamedTuple
 
 from .._server import GAP, Error, Server
-from .batches import CombinedFailure, Lane
-from .future import Outcome
+from .batches import CombinedFailure, PartitionQueue
+from .future import RecordFuture
 
 _BODY = b'{"appends":[%b]}'
-MAX_ITEMS = 256
-MAX_ITEM_BYTES = (64 << 10) - len(_BODY)  #: of all items of a request, with a comma for each
+MAX_BATCHES = 256
+MAX_COMBINED_BYTES = (64 << 10) - len(_BODY)  #: of all items of a request, with a comma for each
 
-Result = dict[str, Any] | CombinedFailure  #: the acknowledgement of an item, or its failure
+CombinedResult = dict[str, Any] | CombinedFailure  #: the acknowledgement of an item, or its failure
 
 
-class Item(NamedTuple):
+class CombinedBatch(NamedTuple):
     """The next batch of a lane, as part of a combined request."""
 
-    lane: Lane
-    batch: list[Outcome]
+    queue: PartitionQueue
+    batch: list[RecordFuture]
     json: bytes
 
 
-def encode_item(lane: Lane, batch: list[Outcome]) -> Item:
-    assert lane.producer
-    target = b'"topic":%b,"partition":%d' % (json.dumps(str(lane.topic)).encode(), lane.partition)
-    numbers = b'"pid":%d,"epoch":%d,"baseSeq":%d' % (lane.producer.answer["pid"], lane.epoch, lane.place.next_seq)
+def encode_batch(queue: PartitionQueue, batch: list[RecordFuture]) -> CombinedBatch:
+    assert queue.producer_id
+    target = b'"topic":%b,"partition":%d' % (json.dumps(str(queue.topic)).encode(), queue.partition)
+    numbers = b'"pid":%d,"epoch":%d,"baseSeq":%d' % (
+        queue.producer_id.response["pid"],
+        queue.epoch,
+        queue.position.next_seq,
+    )
     bookmark = b',"bookmark":"%b"' % text if (text := batch[-1].record.bookmark) else b""  # which needs no escapes
-    records = b",".join([outcome.record.json for outcome in batch])
-    return Item(lane, batch, b'{%b,%b%b,"records":[%b]}' % (target, numbers, bookmark, records))
+    records = b",".join([future.record.json for future in batch])
+    return CombinedBatch(queue, batch, b'{%b,%b%b,"records":[%b]}' % (target, numbers, bookmark, records))
 
 
-def post_items(server: Server, items: list[Item]) -> list[Result]:
+def post_batches(server: Server, batches: list[CombinedBatch]) -> list[CombinedResult]:
     """Makes one attempt. Returns the acknowledgement of each item, or raises unless all are stored."""
-    body = _BODY % b",".join([item.json for item in items])
-    answers = server.queue_post("/appends", "appends", body, prefer=b"partial-acks")()["appends"]
+    body = _BODY % b",".join([combined.json for combined in batches])
+    responses = server.queue_post("/appends", "appends", body, prefer=b"partial-acks")()["appends"]
 
-    if not isinstance(answers, list) or len(answers) != len(items) or not all(map(_acknowledges, answers, items)):
+    if (
+        not isinstance(responses, list)
+        or len(responses) != len(batches)
+        or not all(map(_acknowledges, responses, batches))
+    ):
         raise Error("foreign-answer", "the response does not match the request", "unknown", status=200)
-    return answers
+    return responses
 
 
-def _acknowledges(answer: Any, item: Item) -> bool:
+def _acknowledges(response: Any, combined: CombinedBatch) -> bool:
     """A misconfigured proxy or cache can return a well-formed response that belongs to another request."""
-    if not isinstance(answer, dict) or "baseOffset" not in answer or not isinstance(answer.get("duplicate"), bool):
+    if (
+        not isinstance(response, dict)
+        or "baseOffset" not in response
+        or not isinstance(response.get("duplicate"), bool)
+    ):
         return False
 
-    lane, count, first = item.lane, len(item.batch), answer["baseOffset"]
-    expected = str(lane.topic), lane.partition, lane.place.next_seq + count
-    if (answer.get("topic"), answer.get("partition"), answer.get("nextSeq")) != expected:
+    queue, count, first = combined.queue, len(combined.batch), response["baseOffset"]
+    expected = str(queue.topic), queue.partition, queue.position.next_seq + count
+    if (response.get("topic"), response.get("partition"), response.get("nextSeq")) != expected:
         return False
     if first is None:  # the server has forgotten the offsets of an old duplicate
-        return bool(answer["duplicate"])
-    return isinstance(first, int) and answer.get("lastOffset") == first + count - 1
+        return bool(response["duplicate"])
+    return isinstance(first, int) and response.get("lastOffset") == first + count - 1
 
 
-def results_of_failed_request(error: Error, items: list[Item]) -> list[Result]:
+def results_of_failed_request(error: Error, batches: list[CombinedBatch]) -> list[CombinedResult]:
     """Returns each item's acknowledgement if the server has stored it all the same, and otherwise its failure."""
     listed = error.problem.get("acks")
     acks = [ack for ack in listed if isinstance(ack, dict)] if isinstance(listed, list) else []
     by_partition = {f"{ack.get('topic')}/{ack.get('partition')}": ack for ack in acks}
 
-    results: list[Result] = []
-    for item, failure in zip(items, _failures_of_items(error, len(items)), strict=True):
-        ack = by_partition.get(f"{item.lane.topic!s}/{int(item.lane.partition)}", {})
-        results.append(ack if _acknowledges(ack, item) else failure)
+    results: list[CombinedResult] = []
+    for combined, failure in zip(batches, _failures_of_batches(error, len(batches)), strict=True):
+        ack = by_partition.get(f"{combined.queue.topic!s}/{int(combined.queue.partition)}", {})
+        results.append(ack if _acknowledges(ack, combined) else failure)
     return results
 
 
-def _failures_of_items(error: Error, count: int) -> list[CombinedFailure]:
+def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
     """Returns what the failure of a request means for each item. Each gets its own error, because retries change it."""
     # One item's 413 leaves the others stored. Once a proxy has replaced its body, it looks like the proxy's own 413.
     stored_nothing = error.outcome == "not-applied" and error.code != "foreign-answer"

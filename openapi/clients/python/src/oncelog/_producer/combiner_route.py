@@ -11,7 +11,7 @@ import math
 import threading
 import time
 
-from .._runtime.thread_vars import on_behalf_of_this_thread
+from .._runtime.thread_vars import with_this_threads_context
 from .._runtime.threads import start_thread
 from .._server import Error, Server
 
@@ -53,7 +53,7 @@ class AppendsRoute:
             return False
 
         needs_probe = not self._is_reachable and self._probing_since is None
-        if needs_probe and start_thread("oncelog-probe", on_behalf_of_this_thread(self._probe)):
+        if needs_probe and start_thread("oncelog-probe", with_this_threads_context(self._probe)):
             self._probing_since = time.monotonic()
         return self._is_reachable
 

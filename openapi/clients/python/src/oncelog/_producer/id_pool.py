@@ -23,30 +23,30 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._runtime.logs import deferring_reports, report
-from .._runtime.thread_vars import on_behalf_of_this_thread
+from .._runtime.thread_vars import with_this_threads_context
 from .._runtime.threads import start_thread
 from .._server import Error, Server, Stopped
-from .batches import NEEDS_NEW_ID, RANDOM_ID, Identity
+from .batches import NEEDS_NEW_ID, RANDOM_ID, ProducerId
 
 _USUAL_SIZE = 8  # the pool grows beyond it only if calls would otherwise soon need keys
 _MAX_SIZE = 64
 _MAX_WAIT = 1.0  # seconds for which a call waits for an id while no append to its partition succeeds
-_MAX_WAIT_SHARE = 0.9  # the share of its time limit for which a call may wait; the rest is for its own requests
+_MAX_WAIT_FRACTION = 0.9  # the share of its time limit for which a call may wait; the rest is for its own requests
 _MAX_EPOCH = 32_766  # Kafka stores an epoch in 16 bits
 _PAUSE_AFTER_REFUSAL = 60.0  # seconds before the client asks for an id again, unless the server names a time
 _PAUSE_AFTER_FAILURE = 0.25  # the same after any other failure
 
 #: Gets an id for `send` with the given function, if `send` needs one. Returns whether it did.
-ReserveId = Callable[[Callable[[], Identity]], bool]
+ReserveId = Callable[[Callable[[], ProducerId]], bool]
 
 
 @dataclass(eq=False)
 class _PooledId:
-    identity: Identity
+    producer_id: ProducerId
     next_epoch: int
 
     def is_usable(self) -> bool:
-        return self.next_epoch <= _MAX_EPOCH and not self.identity.may_be_shared()
+        return self.next_epoch <= _MAX_EPOCH and not self.producer_id.may_be_shared()
 
 
 @dataclass(eq=False)
@@ -57,7 +57,7 @@ class _Call:
 
     def end_of_wait(self, last_success: float) -> float:
         """Returns when the call will use a random key, unless another append to its partition succeeds first."""
-        latest_end = min(self.began + _MAX_WAIT_SHARE * (self.deadline - self.began), self.deadline - _MAX_WAIT)
+        latest_end = min(self.began + _MAX_WAIT_FRACTION * (self.deadline - self.began), self.deadline - _MAX_WAIT)
         return max(self.began + _MAX_WAIT, min(last_success + _MAX_WAIT, latest_end))
 
 
@@ -107,7 +107,7 @@ class IdPool:
         call = _Call(time.monotonic(), deadline, threading.Condition(self._lock))
         # A call that has an id must not wait for a log handler, because the handler may be waiting for that id.
         with self._join(url, call) as queue, deferring_reports():
-            if pid_and_epoch := self._borrow(queue, call):
+            if pid_and_epoch := self._reserve(queue, call):
                 body = b'{"pid":%d,"epoch":%d,"baseSeq":0,"records":[%b]}' % (*pid_and_epoch, record)
                 return self._post(queue, url, body, deadline, stop)
 
@@ -116,7 +116,7 @@ class IdPool:
 
     def _post(self, queue: _Queue, url: str, body: bytes, deadline: float, stop: Stopped) -> Any:
         try:
-            answer = self._server.post(url, "baseOffset", body, deadline, stop=stop, fenced=True)
+            response = self._server.post(url, "baseOffset", body, deadline, stop=stop, fenced=True)
         except Error as error:
             if error.retryable:
                 queue.last_failure = time.monotonic()
@@ -130,7 +130,7 @@ class IdPool:
             return None
 
         queue.last_success = time.monotonic()
-        return answer
+        return response
 
     @contextmanager
     def _join(self, url: str, call: _Call) -> Iterator[_Queue]:
@@ -161,7 +161,7 @@ class IdPool:
             if queue.waiting:
                 queue.waiting[0].wakeup.notify()
 
-    def _borrow(self, queue: _Queue, call: _Call) -> tuple[int, int] | None:
+    def _reserve(self, queue: _Queue, call: _Call) -> tuple[int, int] | None:
         """Waits for an id that is free in the partition, and returns it with its next epoch, or else None."""
         while True:
             with self._lock:
@@ -171,7 +171,7 @@ class IdPool:
                 if now > call.deadline and queue.last_failure > max(call.began, queue.last_success):
                     detail = f"no answer from {self._server.http.base_url} to the requests before this one"
                     raise Error("unreachable", detail, "not-applied", True)
-                if is_first and (pid_and_epoch := self._lend_to_first(queue)):
+                if is_first and (pid_and_epoch := self._assign_to_first(queue)):
                     return pid_and_epoch
                 if now >= wait_until or (not self._ids and self._paused_until >= wait_until):
                     return None
@@ -182,22 +182,22 @@ class IdPool:
                     continue
 
                 # The request gets its own thread, because it may take longer than this call may wait.
-                thread = start_thread("oncelog-ids", on_behalf_of_this_thread(self._grow))
+                thread = start_thread("oncelog-ids", with_this_threads_context(self._grow))
                 self._is_growing = True
             if not thread:
                 self._grow()
 
-    def _lend_to_first(self, queue: _Queue) -> tuple[int, int] | None:
+    def _assign_to_first(self, queue: _Queue) -> tuple[int, int] | None:
         self._ids = [pooled for pooled in self._ids if pooled.is_usable()]
-        borrowed = set(queue.busy.values())
-        free = next((pooled for pooled in self._ids if pooled not in borrowed), None)
+        reserved = set(queue.busy.values())
+        free = next((pooled for pooled in self._ids if pooled not in reserved), None)
         if not free:
             return None
 
         epoch, free.next_epoch = free.next_epoch, free.next_epoch + 1
         queue.busy[queue.waiting.popleft()] = free
         self._wake_first_calls()
-        return free.identity.answer["pid"], epoch
+        return free.producer_id.response["pid"], epoch
 
     def _should_grow(self, queue: _Queue, call: _Call, now: float) -> bool:
         if self._is_growing or now < self._paused_until:
@@ -213,9 +213,9 @@ class IdPool:
             if self._ids and self._reserve_id_for_send(self._request_id):
                 return
 
-            identity = self._request_id()
+            producer_id = self._request_id()
             with self._lock:
-                self._ids.append(_PooledId(identity, identity.answer["epoch"]))
+                self._ids.append(_PooledId(producer_id, producer_id.response["epoch"]))
         except Exception as error:  # if it affects appends too, the waiting calls get it from their own requests
             self._pause_after(error)
         finally:
@@ -223,10 +223,10 @@ class IdPool:
                 self._is_growing = False
                 self._wake_first_calls()
 
-    def _request_id(self) -> Identity:
-        identity = Identity(self._server.attempt("POST", "/producers", "pid", headers=RANDOM_ID))
+    def _request_id(self) -> ProducerId:
+        producer_id = ProducerId(self._server.attempt("POST", "/producers", "pid", headers=RANDOM_ID))
         self._last_request_failed = self._cannot_grow = False
-        return identity
+        return producer_id
 
     def _pause_after(self, error: Exception) -> None:
         if isinstance(error, Error) and _is_refusal(error):

@@ -20,7 +20,7 @@ from .._request_lock import RequestLock
 from .._runtime.logs import report, reporting
 from .._runtime.process import process_id
 from .._server import Error, Server, path
-from .._topics import Shape
+from .._topics import TopicMetadata
 from .bookmark import Bookmark, Routing, add_to_checksum, format_bookmark, parse_bookmark
 
 Resume = bool | Literal["unchecked"]
@@ -30,7 +30,7 @@ _NEW_NAME_ADVICE = "a new producer name stores every record again, so use one on
 
 
 @dataclass(slots=True)
-class _Partition:
+class _ResumedPartition:
     """How far the input has come in one partition."""
 
     stored: int = 0  # the number of records from earlier runs
@@ -42,17 +42,19 @@ class _Partition:
 
 
 @dataclass
-class _Topic:
+class _ResumedTopic:
     """A topic that this run has sent to."""
 
-    shape: Shape
+    metadata: TopicMetadata
     routing: Routing
-    partitions: dict[int, _Partition]
-    unexplained: int | None  # a partition whose records show that earlier runs may have routed keys differently
+    partitions: dict[int, _ResumedPartition]
+    partition_with_unknown_routing: (
+        int | None
+    )  # a partition whose records show that earlier runs may have routed keys differently
     has_warned: bool = False
 
 
-class Resumer:
+class RecordSkipper:
     """Routes the records of one run, and decides which of them are stored already."""
 
     def __init__(self, server: Server, name: str, claim: Callable[[float], dict[str, Any]], checked: bool) -> None:
@@ -60,23 +62,23 @@ class Resumer:
         self._loading = RequestLock()
         self._is_loaded = False
         self._server_has_bookmarks = False
-        self._partitions: dict[str, dict[int, _Partition]] = {}  # by topic, including those of earlier runs only
-        self._topics: dict[str, _Topic] = {}
+        self._partitions: dict[str, dict[int, _ResumedPartition]] = {}  # by topic, including those of earlier runs only
+        self._topics: dict[str, _ResumedTopic] = {}
         self._mismatch: Error | None = None
         self._has_input = False
         self._has_warned_of_unreached = False
 
-    def known(self, name: str) -> Shape | None:
+    def known(self, name: str) -> TopicMetadata | None:
         """Returns the shape that a topic had at its first record, or None if it has had none."""
         topic = self._topics.get(name)
-        return topic.shape if topic else None
+        return topic.metadata if topic else None
 
     def forget_topic(self, name: str) -> None:
         """Forgets a topic that the program has closed or deleted. A new one of that name has nothing to skip."""
         self._topics.pop(name, None)
         self._partitions.pop(name, None)
 
-    def accept(self, record: Outgoing, shape: Shape) -> Ack | Error | None:
+    def accept(self, record: Outgoing, metadata: TopicMetadata) -> Ack | Error | None:
         """Takes the next record of the input, after `load`. The caller holds the producer's lock.
 
         For a new record, it sets the partition and the bookmark, and returns None. Any other record must not be sent,
@@ -87,13 +89,13 @@ class Resumer:
 
         self._has_input = True
         try:
-            topic = self._topics.get(record.topic) or self._open_topic(record.topic, shape)
+            topic = self._topics.get(record.topic) or self._open_topic(record.topic, metadata)
             number = self._choose_partition(topic, record)
         except Error as error:
             self._mismatch = copy.copy(error)  # the copy has no traceback, which would keep records in memory
             return self._mismatch
 
-        partition = topic.partitions.get(number) or topic.partitions.setdefault(number, _Partition())
+        partition = topic.partitions.get(number) or topic.partitions.setdefault(number, _ResumedPartition())
         partition.checksum = add_to_checksum(partition.checksum, record.json)
         partition.seen += 1
 
@@ -132,7 +134,7 @@ class Resumer:
         if topic is None:
             self._warn_of_unreached_partitions()
 
-    def _all_partitions(self, topic: str | None = None) -> list[tuple[str, int, _Partition]]:
+    def _all_partitions(self, topic: str | None = None) -> list[tuple[str, int, _ResumedPartition]]:
         topics = [(name, partitions) for name, partitions in list(self._partitions.items()) if topic in (None, name)]
         return [(name, *numbered) for name, partitions in topics for numbered in list(partitions.items())]
 
@@ -187,7 +189,7 @@ class Resumer:
             topic, number = state["topic"], state["partition"]
             item = items.get((topic, number))
             bookmark = parse_bookmark(item["bookmark"]) if item else None
-            partition = _Partition(state["nextSeq"], bookmark, state["epoch"])
+            partition = _ResumedPartition(state["nextSeq"], bookmark, state["epoch"])
             partition.why_uncheckable = _why_uncheckable(partition, item)
             self._partitions.setdefault(topic, {})[number] = partition
 
@@ -207,7 +209,7 @@ class Resumer:
         url = path("producers", self._name, "bookmarks")
         send = partial(self._server.attempt, "GET", url, "items")
         try:
-            answer = self._server.retry(partial(self._loading.attempt, send), deadline)
+            response = self._server.retry(partial(self._loading.attempt, send), deadline)
         except Error as error:
             if error.code not in ("not-found", "unsupported"):
                 raise
@@ -216,9 +218,9 @@ class Resumer:
             return []
 
         self._server_has_bookmarks = True
-        return list(answer["items"])
+        return list(response["items"])
 
-    def _open_topic(self, name: str, shape: Shape) -> _Topic:
+    def _open_topic(self, name: str, metadata: TopicMetadata) -> _ResumedTopic:
         """Fixes a topic's routing for the rest of the run. Raises if its records are to be checked, but cannot be."""
         partitions = self._partitions.setdefault(name, {})
         for number, partition in partitions.items():
@@ -226,14 +228,16 @@ class Resumer:
                 raise _uncheckable(f"{self._describe(name, number, partition)} {partition.why_uncheckable}")
 
         # A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
-        routing = self._choose_routing(partitions, shape)
-        unmarked = (n for n, partition in partitions.items() if n and partition.stored and not partition.bookmark)
-        unexplained = next(unmarked, None) if routing == Routing() else None
+        routing = self._choose_routing(partitions, metadata)
+        without_bookmark = (
+            n for n, partition in partitions.items() if n and partition.stored and not partition.bookmark
+        )
+        partition_with_unknown_routing = next(without_bookmark, None) if routing == Routing() else None
 
-        topic = self._topics[name] = _Topic(shape, routing, partitions, unexplained)
+        topic = self._topics[name] = _ResumedTopic(metadata, routing, partitions, partition_with_unknown_routing)
         return topic
 
-    def _choose_routing(self, partitions: dict[int, _Partition], shape: Shape) -> Routing:
+    def _choose_routing(self, partitions: dict[int, _ResumedPartition], metadata: TopicMetadata) -> Routing:
         """Routes as earlier runs did. A record that went to another partition now would be stored a second time."""
         if recorded := [partition.bookmark.routing for partition in partitions.values() if partition.bookmark]:
             return max(recorded, key=lambda routing: routing.hash_over)  # if they disagree, hashing wins, as in Go
@@ -242,34 +246,34 @@ class Resumer:
         has_stored_records = any(partition.stored for partition in partitions.values())
         if has_stored_records or not self._server_has_bookmarks:
             return Routing()
-        return Routing(hash_over=shape.partitions)
+        return Routing(hash_over=metadata.partitions)
 
-    def _choose_partition(self, topic: _Topic, record: Outgoing) -> int:
+    def _choose_partition(self, topic: _ResumedTopic, record: Outgoing) -> int:
         hash_over, default = topic.routing
         if record.partition is not None:
             return record.partition
         if record.key is None:
             return default
-        if (other := topic.unexplained) is not None:
+        if (other := topic.partition_with_unknown_routing) is not None:
             raise _unknown_routing(self._describe(record.topic, other, topic.partitions[other]))
 
-        if hash_over < topic.shape.partitions and not topic.has_warned:
+        if hash_over < topic.metadata.partitions and not topic.has_warned:
             topic.has_warned = True
             message = '%s: the producer "%s" sends keys to only %d of the %d partitions, so that all runs route alike'
             with reporting("later"):  # a log handler must not run under the producer's lock
-                report(logging.WARNING, message, record.topic, self._name, hash_over, topic.shape.partitions)
+                report(logging.WARNING, message, record.topic, self._name, hash_over, topic.metadata.partitions)
         return partition_of(record.key, hash_over) if hash_over > 1 else default
 
-    def _describe(self, topic: str, number: int, partition: _Partition) -> str:
+    def _describe(self, topic: str, number: int, partition: _ResumedPartition) -> str:
         where = f'partition {number} of topic "{topic}"'
         return f'the {partition.stored} records that the producer "{self._name}" has stored in {where}'
 
 
-def _matches_bookmark(partition: _Partition) -> bool:
+def _matches_bookmark(partition: _ResumedPartition) -> bool:
     return partition.bookmark is not None and partition.bookmark.checksum == partition.checksum
 
 
-def _why_uncheckable(partition: _Partition, item: dict[str, Any] | None) -> str | None:
+def _why_uncheckable(partition: _ResumedPartition, item: dict[str, Any] | None) -> str | None:
     if not partition.stored:
         return None
     if not item:

@@ -15,7 +15,7 @@ from weakref import WeakKeyDictionary
 from .abandoned import warn_of_abandoned_writes
 from .logs import await_reports
 from .process import process_id
-from .sigterm import GRACE, Handler
+from .sigterm import GRACE, SigtermHandler
 
 _HURRY_TIME = 30.0  # seconds after which a program that has gone on after Ctrl-C is no longer in a hurry
 _HURRIED_WAIT = 1.0  # seconds for which a program in a hurry waits for its records
@@ -29,13 +29,13 @@ class Sender(Protocol):
     def is_idle(self) -> bool:
         """Tells whether no record is on its way."""
 
-    def report_unsettled(self) -> None:
+    def report_pending(self) -> None:
         """Logs how many records are still on their way."""
 
 
 _senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # with the id of their process
 _hurried_until = -math.inf
-_sigterm = Handler(lambda: drain(last=True, patience=GRACE))
+_sigterm = SigtermHandler(lambda: drain(last=True, timeout=GRACE))
 # An atexit function that imports this module is too late to register another.
 _too_late = threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
 
@@ -47,7 +47,7 @@ def drain_at_exit(sender: Sender) -> None:
         signals.worker_process_shutdown.connect(_before_os_exit, weak=False)
 
 
-def guard() -> bool:
+def guard_against_sigterm() -> bool:
     """Call it when a record is queued. If it returns False, the record is safe only once it is stored.
 
     The end of `with multiprocessing.Pool()` terminates the children, and SIGTERM runs no function at their exit.
@@ -55,7 +55,7 @@ def guard() -> bool:
     return not _is_child() or _sigterm.install()
 
 
-def relax() -> None:
+def restore_sigterm_if_idle() -> None:
     """Call it when the program has waited for a record. If no other is on its way, SIGTERM acts as usual again."""
     if _sigterm.installed:
         _sigterm.remove_if(lambda: all(sender.is_idle() for sender in _own_senders()))
@@ -66,23 +66,23 @@ def is_too_late() -> bool:
     return _too_late
 
 
-def hurry() -> None:
+def shorten_exit_wait() -> None:
     """Notes that the user has interrupted a wait for the last records, and should not have to do so again."""
     global _hurried_until
     _hurried_until = time.monotonic() + _HURRY_TIME
 
 
-def drain(last: bool, patience: float = math.inf) -> None:
+def drain(last: bool, timeout: float = math.inf) -> None:
     """Waits for the records of this process. If it cannot wait for all, it logs how many are left."""
     global _too_late
     _too_late = _too_late or last
-    deadline = time.monotonic() + (_HURRIED_WAIT if time.monotonic() < _hurried_until else patience)
+    deadline = time.monotonic() + (_HURRIED_WAIT if time.monotonic() < _hurried_until else timeout)
     try:
         _drain_each(deadline)
         await_reports(_LOG_WAIT)
         _drain_each(deadline)  # a log handler may have sent those reports
     except KeyboardInterrupt:
-        hurry()
+        shorten_exit_wait()
         _drain_each(0)
         raise
 
@@ -90,7 +90,7 @@ def drain(last: bool, patience: float = math.inf) -> None:
 def _drain_each(deadline: float) -> None:
     for sender in _own_senders():
         if not sender.drain(deadline):
-            sender.report_unsettled()
+            sender.report_pending()
 
 
 def _own_senders() -> list[Sender]:

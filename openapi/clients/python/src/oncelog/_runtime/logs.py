@@ -10,7 +10,7 @@ from itertools import product
 from typing import Literal
 
 from .thread_vars import ThreadVar
-from .threads import Pool
+from .threads import ThreadPool
 
 logger = logging.getLogger("oncelog")
 
@@ -18,10 +18,10 @@ logger = logging.getLogger("oncelog")
 #: the line has the URL, with any text that was searched for.
 requesting = ThreadVar("oncelog_requesting", default=False)
 
-Manner = Literal["now", "later", "never"]
+LogTiming = Literal["now", "later", "never"]
 
-_manner: ThreadVar[Manner] = ThreadVar("oncelog_manner", default="now")
-_later = Pool("oncelog-log", 1)
+_timing: ThreadVar[LogTiming] = ThreadVar("oncelog_manner", default="now")
+_later = ThreadPool("oncelog-log", 1)
 _warned: dict[tuple[str, ...], object] = {}  # by the arguments of `warn_once`
 
 # A logger's filter does not apply to its children, so each is listed. After `httpx2.alias_httpx()`, importing httpx
@@ -32,35 +32,35 @@ for _name in ("httpx", "httpx2", "hpack.hpack", "hpack.table", *map(".".join, _C
 
 
 @contextmanager
-def reporting(manner: Manner) -> Iterator[None]:
+def reporting(timing: LogTiming) -> Iterator[None]:
     """Says when `report` logs within the block.
 
     A thread that sends batches must log "later", in another thread: a handler may be waiting for those batches while
     it holds its lock.
     """
-    before = _manner.set(manner)
+    before = _timing.set(timing)
     try:
         yield
     finally:
-        _manner.reset(before)
+        _timing.reset(before)
 
 
 def deferring_reports() -> AbstractContextManager[None]:
     """Logs "later" within a block that holds something which a handler's own record may need, such as a lock."""
-    return reporting("never" if is_echo() else "later")
+    return reporting("never" if is_in_log_handler() else "later")
 
 
-def is_echo() -> bool:
+def is_in_log_handler() -> bool:
     """Tells whether a handler is busy with a line of `report`. If its record fails, that must not be the next line."""
-    return _manner.get() == "never"
+    return _timing.get() == "never"
 
 
 def report(level: int, message: str, *args: object) -> None:
     """Logs a line, unless a handler has caused it by sending an earlier one."""
-    if is_echo():
+    if is_in_log_handler():
         return
 
-    if _manner.get() == "later" or requesting.get():  # a handler's record may need this request's place in the uplink
+    if _timing.get() == "later" or requesting.get():  # a handler's record may need this request's place in the uplink
         _later.run(partial(_log, level, message, *args))
     else:
         _log(level, message, *args)
@@ -74,7 +74,7 @@ def warn_once(message: str, *args: str) -> None:
 
 
 def await_reports(timeout: float) -> None:
-    if not is_echo():
+    if not is_in_log_handler():
         _later.wait(timeout)
 
 

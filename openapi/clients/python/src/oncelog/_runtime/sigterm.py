@@ -14,15 +14,15 @@ from .threads import start_thread
 GRACE = 5.0  # seconds that the last thing may take
 
 
-class Handler:
+class SigtermHandler:
     """The handler of one process.
 
     Python runs a handler only in the main thread, and not during a long call into C. Such a call would keep the
     process from being terminated, so the handler is installed only while there is a last thing to do.
     """
 
-    def __init__(self, last: Callable[[], None]) -> None:
-        self._last, self._begun = last, False
+    def __init__(self, clean_up: Callable[[], None]) -> None:
+        self._clean_up, self._begun = clean_up, False
         self.installed, self._is_possible = False, os.name == "posix"
         self._lock = threading.RLock()
         self._wakeup: socket.socket | None = None  # Python writes the number of each signal to it
@@ -69,7 +69,7 @@ class Handler:
             return
         self._begun = True
         try:
-            self._last()
+            self._clean_up()
         finally:
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
             signal.raise_signal(signal.SIGTERM)
@@ -78,14 +78,14 @@ class Handler:
         signals, wakeup = socket.socketpair()
         signals.setblocking(True)  # whatever the program has passed to socket.setdefaulttimeout
         wakeup.setblocking(False)
-        if start_thread("oncelog-sigterm", lambda: self._insist(signals)):
+        if start_thread("oncelog-sigterm", lambda: self._enforce_termination(signals)):
             self._wakeup = wakeup
         else:
             signals.close()
             wakeup.close()
         return self._wakeup
 
-    def _insist(self, signals: socket.socket) -> None:
+    def _enforce_termination(self, signals: socket.socket) -> None:
         """Makes sure that the process ends, or its parent would wait for ever.
 
         The main thread misses a signal that comes just before it blocks, or while it removes the handler. The signal

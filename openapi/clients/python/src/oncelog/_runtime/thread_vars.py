@@ -38,7 +38,7 @@ class ThreadVar(Generic[_T]):
         self._entry.reset(token)
 
 
-def on_behalf_of_this_thread(call: Callable[[], _T]) -> Callable[[], _T]:
+def with_this_threads_context(call: Callable[[], _T]) -> Callable[[], _T]:
     """Returns a function with which another thread makes the call, with this thread's context and ThreadVars."""
     values = [(variable, variable.get()) for variable in _variables]
 

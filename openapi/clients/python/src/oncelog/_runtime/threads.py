@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from .process import Forked, may_fork_unnoticed, run_in_this_process, runtime_id
-from .thread_vars import on_behalf_of_this_thread
+from .thread_vars import with_this_threads_context
 
 _T = TypeVar("_T")
 
@@ -30,16 +30,16 @@ def start_thread(name: str, run: Callable[[], object]) -> threading.Thread | Non
     return thread
 
 
-def settle(outcome: Future[_T], call: Callable[[], _T]) -> None:
+def complete_future(future: Future[_T], call: Callable[[], _T]) -> None:
     """Makes a call, unless its future is cancelled, and gives the future its result or its exception."""
-    if not outcome.set_running_or_notify_cancel():
+    if not future.set_running_or_notify_cancel():
         return
     try:
-        outcome.set_result(call())
+        future.set_result(call())
     except Forked:
         raise
     except BaseException as error:
-        outcome.set_exception(error)
+        future.set_exception(error)
 
 
 def _idle_time() -> float:
@@ -51,7 +51,7 @@ def _idle_time() -> float:
     return 0 if may_fork_unnoticed() else _IDLE_TIME
 
 
-class Pool:
+class ThreadPool:
     """Runs calls in up to `limit` daemon threads, and begins them in order."""
 
     def __init__(self, name: str, limit: int) -> None:
@@ -68,41 +68,41 @@ class Pool:
 
     def run(self, call: Callable[[], _T]) -> Future[_T]:
         """Runs a call in the background, or in this thread if there can be no other."""
-        outcome = self.submit(call)
-        self.stand_in()
-        return outcome
+        future = self.submit(call)
+        self.run_if_threadless()
+        return future
 
     def submit(self, call: Callable[[], _T]) -> Future[_T]:
-        """Like `run`, but never makes the call in this thread. `stand_in` must follow."""
+        """Like `run`, but never makes the call in this thread. `run_if_threadless` must follow."""
         if self._runtime != runtime_id():
             self._reset()
-        outcome: Future[_T] = Future()
+        future: Future[_T] = Future()
         with self._lock:
-            self._queue.append((outcome, call))
-            self._unfinished.add(outcome)
+            self._queue.append((future, call))
+            self._unfinished.add(future)
             self._queued.notify()
             if len(self._threads) < min(len(self._unfinished), self._limit):
                 if thread := start_thread(self._name, lambda: self._serve(_idle_time())):
                     self._threads.add(thread)
-        return outcome
+        return future
 
-    def share(self, calls: deque[Callable[[], object]]) -> None:
+    def run_with_standby(self, calls: deque[Callable[[], object]]) -> None:
         """Makes calls in this thread, with another in reserve, so that one that blocks does not hold up the rest.
 
         The thread in reserve does the same with the calls that it finds left. Quick calls thus need only a few threads.
         """
-        has_reserve = False
+        has_standby = False
         while True:
             with self._lock:
                 if not calls:
                     return
                 call = calls.popleft()
-                if calls and not has_reserve:
-                    self.submit(on_behalf_of_this_thread(partial(self.share, calls)))
-                    has_reserve = True
+                if calls and not has_standby:
+                    self.submit(with_this_threads_context(partial(self.run_with_standby, calls)))
+                    has_standby = True
             call()
 
-    def stand_in(self) -> None:
+    def run_if_threadless(self) -> None:
         """Makes the waiting calls in this thread, if no other could be started for them."""
         if not self._threads and self._unfinished:
             self._serve(0)
@@ -124,7 +124,7 @@ class Pool:
                 if not self._queued.wait_for(lambda: self._queue, idle_time):
                     self._threads.discard(threading.current_thread())
                     return
-                outcome, call = self._queue.popleft()
-            settle(outcome, call)
+                future, call = self._queue.popleft()
+            complete_future(future, call)
             with self._lock:
-                self._unfinished.discard(outcome)
+                self._unfinished.discard(future)

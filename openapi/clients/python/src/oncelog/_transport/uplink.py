@@ -50,7 +50,7 @@ class Uplink:
     """Decides when the uploads of one client may start. If the request timeout is 0, no upload waits."""
 
     def __init__(self, timeout: float, patience: float) -> None:
-        self._timeout, self._patience = timeout, min(patience, threading.TIMEOUT_MAX)
+        self._timeout, self._max_wait = timeout, min(patience, threading.TIMEOUT_MAX)
         self._lock = threading.RLock()
         self._small, self._large, self._retries = _Budget(_INITIAL_BYTES), _Budget(_INITIAL_BYTES), _Budget(0)
         self._timed_out: set[tuple[str, int]] = set()  # a retry is recognised by its path and size
@@ -71,9 +71,9 @@ class Uplink:
 
     def wait(self, upload: Upload) -> bool:
         """Waits until an upload may start. Returns False if none ahead of it has succeeded for `patience` seconds."""
-        left = self._patience
+        left = self._max_wait
         while upload.budget and not upload.admitted.wait(left):
-            if (left := upload.budget.last_success + self._patience - time.monotonic()) <= 0:
+            if (left := upload.budget.last_success + self._max_wait - time.monotonic()) <= 0:
                 return False
         return True
 

@@ -8,7 +8,7 @@ _NO_ROUTE = (404, 405, 421, 499)  # what proxies such as Traefik answer while th
 _NAME = re.compile("/(topics|partitions|consumers|producers|keys)/[^/]+")
 
 
-class Routes:
+class WorkingRoutes:
     """The routes on which a request of this client has succeeded. Any thread may call it.
 
     One flag for the whole client would not do: a route that a proxy blocks, such as /appends, must fail at once.
@@ -20,7 +20,7 @@ class Routes:
     def note_success(self, method: str, url: str) -> None:
         self._worked.add(_route(method, url))
 
-    def may_come_back(self, method: str, url: str, status: int) -> bool:
+    def is_lost_by_proxy(self, method: str, url: str, status: int) -> bool:
         """Tells whether a proxy's response says that it has no route, although that route has worked."""
         return status in _NO_ROUTE and _route(method, url) in self._worked
 

@@ -14,13 +14,13 @@ from typing import Any
 
 from .._reader import records_path
 from .._runtime.logs import logger
-from .._runtime.threads import settle, start_thread
+from .._runtime.threads import complete_future, start_thread
 from .._server import Error, pause
 from .claim_policy import ClaimPolicy
 from .commit import Commits
 from .job import Job
-from .lease import REPLACED, Lease, Page
-from .members import Members
+from .lease import REPLACED, PartitionLease, RecordPage
+from .members import MemberNames
 
 WAIT_MS = 5_000  # of a claim or a read; closing a topic wakes no claim, so this is how late a worker may learn of it
 
@@ -31,7 +31,7 @@ class Claims:
     """The partitions of one worker. Any thread may call it, but only one claim may be under way."""
 
     def __init__(self, job: Job, name: str, common: dict[str, Any]) -> None:
-        self.held: list[Lease] = []
+        self.held: list[PartitionLease] = []
         self.finished = False  # the topic is closed, and the consumer has committed all of it
         self.on_tick: Callable[[], None] = lambda: None  #: is called in another thread, ten times a second
         # A round commits all its pages at once. If a restarted worker began with wide claims, a record that crashes
@@ -39,16 +39,16 @@ class Claims:
         self.policy = ClaimPolicy(job.takes_release, starts_idle=True, on_gateway=job.is_serial_on_gateway)
         self._job, self._server, self._common = job, job.server, common
         self._lock = threading.RLock()  # of `held` and the leases' cursors
-        self._members = Members(name, self.policy, self._send_release)
+        self._members = MemberNames(name, self.policy, self._send_release)
         self._may_have_strays = bool(job.options.member)
         self._claiming, self._closed = threading.Event(), threading.Event()
-        self._keeper: Future[None] | None = None
+        self._renewer: Future[None] | None = None
         self.commits = Commits(job, self.held, self.policy)
 
     def __enter__(self) -> Claims:
-        keeping: Future[None] = Future()
-        if start_thread("oncelog-leases", partial(settle, keeping, self._keep)):
-            self._keeper = keeping
+        renewing: Future[None] = Future()
+        if start_thread("oncelog-leases", partial(complete_future, renewing, self._renew_loop)):
+            self._renewer = renewing
         else:
             logger.warning("%s: no thread can be started, so only commits renew the leases", self._job.topic)
         return self
@@ -56,27 +56,27 @@ class Claims:
     def __exit__(self, *_: object) -> None:
         self._closed.set()
         for lease in list(self.held):
-            self.give_back(lease)
-        if not self._job.wait(self._keeper, *self._members.release_all()):
+            self.release(lease)
+        if not self._job.wait(self._renewer, *self._members.release_all()):
             message = "%s: the worker has stopped without an answer from the server, so records may come again"
             logger.warning(message, self._job.topic)
 
     def is_over(self) -> bool:
         return self.finished or self._job.stopped()
 
-    def may_keep(self, lease: Lease) -> bool:
+    def may_keep(self, lease: PartitionLease) -> bool:
         """Tells whether the worker may wait for the next records of an idle partition, instead of releasing it."""
         if lease.lost or self.is_over() or self.blocks_releases(lease) or self._members.is_fenced(lease.member):
             return False
 
         # Without the claim's cursor, a waiting read could not tell that its topic has been created anew.
-        return bool(lease.cursor and self._keeper) and self.policy.keeps_idle_partitions(time.monotonic())
+        return bool(lease.cursor and self._renewer) and self.policy.keeps_idle_partitions(time.monotonic())
 
-    def blocks_releases(self, lease: Lease) -> bool:
+    def blocks_releases(self, lease: PartitionLease) -> bool:
         """Tells whether other partitions can only be released together with this one, as after a downgrade."""
         return lease.is_shared and not self.policy.releases_by_generation
 
-    def claim(self, limit: int, wait_ms: int, free_places: int = 1) -> list[Page]:
+    def claim(self, limit: int, wait_ms: int, free_permits: int = 1) -> list[RecordPage]:
         """Waits for partitions with records. Returns nothing if there is none in time, or the worker has stopped."""
         member, began = self._members.claimant(), time.monotonic()
         # If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
@@ -86,9 +86,11 @@ class Claims:
             start, wait_ms = datetime.now(timezone.utc).isoformat(), 0
         body = {**self._common, "member": member, "limit": limit, "waitMs": wait_ms}
         try:
-            answer, sent_limit = self._server.retry(partial(self._try_claim, body, free_places), math.inf, self.is_over)
+            response, sent_limit = self._server.retry(
+                partial(self._try_claim, body, free_permits), math.inf, self.is_over
+            )
             self._common = {**self._common, "from": start}
-            self.finished = self.finished or answer.get("finished", False)
+            self.finished = self.finished or response.get("finished", False)
         except Error as error:
             if error.retryable and self.is_over():
                 return []
@@ -96,18 +98,18 @@ class Claims:
         finally:
             self._claiming.clear()
 
-        pages, now = self._take_all(member, answer, sent_limit), time.monotonic()
+        pages, now = self._start_leases(member, response, sent_limit), time.monotonic()
         was_prompt = now - began < min(1, self._job.options.lease / 4)
-        self.policy.note_response(answer["responseBytes"], was_prompt)
-        self.policy.note_contents(len(pages), sum(len(page.records) for page in pages), answer["responseBytes"])
+        self.policy.note_response(response["responseBytes"], was_prompt)
+        self.policy.note_contents(len(pages), sum(len(page.records) for page in pages), response["responseBytes"])
         if not self.is_over():
             return pages
         for page in pages:
-            self.give_back(page.lease)
-        self.release_now()
+            self.release(page.lease)
+        self.send_releases()
         return []
 
-    def _try_claim(self, body: dict[str, Any], free_places: int) -> tuple[Any, int]:
+    def _try_claim(self, body: dict[str, Any], free_permits: int) -> tuple[Any, int]:
         self._claiming.clear()
         self.commits.renew_overdue()  # on a server without `keep`, the claim would take over expired leases
         try:
@@ -115,18 +117,18 @@ class Claims:
                 self._may_have_strays = False
                 self._release_strays()
             self._claiming.set()
-            return self._send_claim(body, free_places)
+            return self._send_claim(body, free_permits)
         except Error:
             self._may_have_strays = True
             self.policy.note_response(0, was_prompt=False)
             raise
 
-    def _send_claim(self, body: dict[str, Any], free_places: int) -> tuple[Any, int]:
+    def _send_claim(self, body: dict[str, Any], free_permits: int) -> tuple[Any, int]:
         """Sends a claim with the queued releases. If it fails, they are sent again alone.
 
         Returns the response, and how many records the claim has asked for.
         """
-        partitions, limit = self.policy.plan_claim(time.monotonic(), free_places, body["limit"])
+        partitions, limit = self.policy.plan_claim(time.monotonic(), free_permits, body["limit"])
         request, timeout = {**body, "limit": limit}, self._server.timeout(body["waitMs"] / 1000)
         if partitions > 1:
             request["maxPartitions"] = partitions
@@ -140,13 +142,13 @@ class Claims:
 
         self._members.note_claim_sent()
         try:
-            answer = self._server.attempt("POST", f"{self._job.url}/claim", "claims", json=request, timeout=timeout)
+            response = self._server.attempt("POST", f"{self._job.url}/claim", "claims", json=request, timeout=timeout)
         except Error as error:
             if ended and self._members.fall_back_if_refused(error):
-                return self._send_claim(body, free_places)
+                return self._send_claim(body, free_permits)
             self._members.release_ended(ended)
             raise
-        return answer, limit
+        return response, limit
 
     def _release_strays(self) -> None:
         """Gives back the partitions that this worker's names hold without its knowledge, or it would wait for them.
@@ -163,13 +165,13 @@ class Claims:
         known = {lease.generation for lease in list(self.held)}
         self._job.wait(*self._members.release_strays(consumer["partitions"], known))
 
-    def _take_all(self, member: str, answer: dict[str, Any], limit: int) -> list[Page]:
+    def _start_leases(self, member: str, response: dict[str, Any], limit: int) -> list[RecordPage]:
         """Starts the leases of a claim. Earlier leases of those partitions end, because a seek may have moved them."""
-        if not (granted := answer["claims"]):
+        if not (granted := response["claims"]):
             return []
 
-        is_full = self._is_full(granted, limit, answer["responseBytes"])
-        pages = {got["partition"]: self._first_page(member, got, len(granted) > 1, is_full) for got in granted}
+        is_full = self._is_full(granted, limit, response["responseBytes"])
+        pages = {grant["partition"]: self._first_page(member, grant, len(granted) > 1, is_full) for grant in granted}
 
         with self._lock:
             for earlier in self.held:
@@ -182,28 +184,33 @@ class Claims:
 
     def _is_full(self, granted: list[dict[str, Any]], limit: int, response_bytes: int) -> bool:
         """Tells whether a claim's response may have left out records. It does not say in which partitions."""
-        if sum(len(got["records"]) for got in granted) >= limit:
+        if sum(len(grant["records"]) for grant in granted) >= limit:
             return True
 
         # A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
         is_read_next = len(granted) == 1 and self.policy.keeps_idle_partitions(time.monotonic())
         return self.policy.is_nearly_full(time.monotonic(), response_bytes) and not is_read_next
 
-    def _first_page(self, member: str, got: dict[str, Any], is_shared: bool, may_be_cut: bool) -> Page:
-        partition, generation, records, end = got["partition"], got["generation"], got["records"], got["nextOffset"]
+    def _first_page(self, member: str, grant: dict[str, Any], is_shared: bool, may_be_cut: bool) -> RecordPage:
+        partition, generation, records, end = (
+            grant["partition"],
+            grant["generation"],
+            grant["records"],
+            grant["nextOffset"],
+        )
         first = records[0]["offset"] if records else end
-        self.report_trimmed(partition, got["trimmed"])
+        self.report_trimmed(partition, grant["trimmed"])
 
-        ttl, done = self._job.options.lease, got.get("done", "")
-        lease = Lease(member, partition, generation, ttl, got.get("cursor"), end, done, first, is_shared)
-        return Page(lease, records, end, is_last=not may_be_cut and not done)
+        ttl, done = self._job.options.lease, grant.get("done", "")
+        lease = PartitionLease(member, partition, generation, ttl, grant.get("cursor"), end, done, first, is_shared)
+        return RecordPage(lease, records, end, is_last=not may_be_cut and not done)
 
     def report_trimmed(self, partition: int, records: int) -> None:
         if records:
             message = "%s, partition %d: retention has deleted %d records before %s got them"
             logger.warning(message, self._job.topic, partition, records, self._job.consumer)
 
-    def read(self, lease: Lease, offset: int, limit: int, wait_ms: int) -> Page | None:
+    def read(self, lease: PartitionLease, offset: int, limit: int, wait_ms: int) -> RecordPage | None:
         """Reads a held partition. Returns None if the lease is lost or the worker has stopped."""
 
         def unwanted() -> bool:
@@ -220,25 +227,25 @@ class Claims:
             query["untilClosed"] = "true"
         url, timeout = records_path(self._job.topic, lease.partition), self._server.timeout(wait_ms / 1000)
         try:
-            answer = self._server.retry(attempt, math.inf, unwanted)
+            response = self._server.retry(attempt, math.inf, unwanted)
         except Error as error:
             if error.code == "records-trimmed":
-                return Page(lease, [], offset, earliest=error.problem["earliestOffset"])
+                return RecordPage(lease, [], offset, earliest=error.problem["earliestOffset"])
             if error.code in REPLACED:
                 lease.lost = lease.lost or error
             elif not unwanted():
                 raise
             return None
-        end, closed = answer["nextOffset"], answer.get("closed", False)
+        end, closed = response["nextOffset"], response.get("closed", False)
         with self._lock:
             if lease.cursor and end > lease.read_to:
-                lease.cursor, lease.read_to = answer.get("cursor", lease.cursor), end
+                lease.cursor, lease.read_to = response.get("cursor", lease.cursor), end
         if wait_ms and end == offset and not closed:
             pause(0.1, unwanted)  # a server that is shutting down answers at once
-        return Page(lease, answer["records"], end, is_last=end >= answer["highWatermark"], closed=closed)
+        return RecordPage(lease, response["records"], end, is_last=end >= response["highWatermark"], closed=closed)
 
-    def give_back(self, lease: Lease, uncommitted: bool = False) -> None:
-        """Ends the work on a partition. The next claim releases it; if none follows at once, call `release_now`.
+    def release(self, lease: PartitionLease, uncommitted: bool = False) -> None:
+        """Ends the work on a partition. The next claim releases it; if none follows at once, call `send_releases`.
 
         If the lease was lost before all was committed, it says so: that may happen again and again.
         """
@@ -246,15 +253,18 @@ class Claims:
             if lease not in self.held:
                 return
             self.held.remove(lease)
-            why, lease.lost = lease.lost, Error("consumer-fenced", "the partition has been given back", "not-applied")
-            self._members.note_ended(lease, was_fenced=bool(why))
-        if why:
+            reason, lease.lost = (
+                lease.lost,
+                Error("consumer-fenced", "the partition has been given back", "not-applied"),
+            )
+            self._members.note_ended(lease, was_fenced=bool(reason))
+        if reason:
             self._may_have_strays = True
-        if why and uncommitted:
+        if reason and uncommitted:
             message = "%s, partition %d: a commit was not confirmed, so records may come again: %s"
-            logger.warning(message, self._job.topic, lease.partition, why)
+            logger.warning(message, self._job.topic, lease.partition, reason)
 
-    def release_now(self) -> None:
+    def send_releases(self) -> None:
         """Releases all partitions that have been given back, in the background."""
         self._members.release_ended()
 
@@ -262,11 +272,11 @@ class Claims:
         """Sends a claim for no partitions. It is retried for as long as the worker runs."""
         common = {name: value for name, value in self._common.items() if name in ("from", "untilClosed")}
         body = {**common, **fields, "maxPartitions": 0}
-        answer = self._server.call("POST", f"{self._job.url}/claim", "claims", math.inf, self.is_over, json=body)
-        if answer.get("finished"):
+        response = self._server.call("POST", f"{self._job.url}/claim", "claims", math.inf, self.is_over, json=body)
+        if response.get("finished"):
             self.finished = True
 
-    def _keep(self) -> None:
+    def _renew_loop(self) -> None:
         """Renews the leases, and wakes a claim that still waits when the work is over."""
         while not self._closed.wait(_TICK):
             self.on_tick()

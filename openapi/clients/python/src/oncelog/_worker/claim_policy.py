@@ -28,7 +28,7 @@ _MAX_PAGE_TIME = 1.0  # seconds
 _WRITE_MEMORY = 60.0  # seconds
 _MANY_PAGES_A_SECOND = 100
 _FEW_PARTITIONS = 2  # long polls on so many take no more requests than claims would
-_READ_ON_DELAY = 0.02  # seconds
+_NEXT_READ_DELAY = 0.02  # seconds
 _MIN_READ_WAIT, _MAX_READ_WAIT = 1.0, 5.0  # seconds
 _BACKLOG_PAGE = 32  # records
 
@@ -143,7 +143,7 @@ class ClaimPolicy:
             self._writes.append((now, took))
             self._had_fast_writes = self._write_time(now) < _FAST_WRITE
 
-    def plan_claim(self, now: float, free_places: int, max_records: int) -> tuple[int, int]:
+    def plan_claim(self, now: float, free_permits: int, max_records: int) -> tuple[int, int]:
         """Returns how many partitions to ask for, and how many records in all. Call it once for each claim.
 
         If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and
@@ -151,11 +151,11 @@ class ClaimPolicy:
         """
         max_bytes = self.max_bytes(now)
         with self._lock:
-            partitions = self._partitions_for_handler_speed(now, free_places)
+            partitions = self._partitions_for_handler_speed(now, free_permits)
             self._had_slow_call = False
 
             # If the records do not fit into the response, the server needs a second write to take partitions back.
-            calls_to_fill = min(free_places, max_records, _MAX_CLAIMED, max_bytes // self._bytes_per_record)
+            calls_to_fill = min(free_permits, max_records, _MAX_CLAIMED, max_bytes // self._bytes_per_record)
             leaves_calls_free = partitions * self._records_per_partition < calls_to_fill
             can_claim_several = self.releases_by_generation and self._partitions_seen > 1
 
@@ -197,7 +197,7 @@ class ClaimPolicy:
         suggests_backlog = may_be_cut and (ends_response or records >= _BACKLOG_PAGE)
         return not suggests_backlog and not self.keeps_idle_partitions(now)
 
-    def may_read_on(self, now: float, first_call_at: float) -> bool:
+    def may_read_next_page(self, now: float, first_call_at: float) -> bool:
         """Tells whether a concurrent worker should wait for more records in a partition that it has read to the end.
 
         The request would be wasted if the partition's calls end in a moment, and it is then released. A fast handler
@@ -208,7 +208,7 @@ class ClaimPolicy:
             return True
 
         with self._lock:
-            return now >= first_call_at + _READ_ON_DELAY and self._page_time() >= _FAST_PAGE
+            return now >= first_call_at + _NEXT_READ_DELAY and self._page_time() >= _FAST_PAGE
 
     def read_wait(self, now: float, first_call_at: float) -> float:
         """Returns for how many seconds a concurrent worker's read may wait for more records in a partition.
@@ -220,7 +220,7 @@ class ClaimPolicy:
             return _MAX_READ_WAIT
         return min(max(now - first_call_at, _MIN_READ_WAIT), _MAX_READ_WAIT)
 
-    def _partitions_for_handler_speed(self, now: float, free_places: int) -> int:
+    def _partitions_for_handler_speed(self, now: float, free_permits: int) -> int:
         """Returns as many partitions as the handler gets through in about the time of another claim."""
         page_time = max(self._page_time(), 1e-6)  # a coarse clock measures 0
         wants_several = page_time < _FAST_PAGE or self._partitions_seen > MAX_KEPT
@@ -228,7 +228,7 @@ class ClaimPolicy:
             return 1
 
         work = min(max(self._write_time(now), _MIN_CLAIMED_WORK), _MAX_CLAIMED_WORK)
-        pages = round(work * free_places / page_time, 6)  # so that a rounding error does not turn 20 into 19
+        pages = round(work * free_permits / page_time, 6)  # so that a rounding error does not turn 20 into 19
         return max(1, min(int(pages), self._slow_start_limit(now), _MAX_CLAIMED))
 
     def _slow_start_limit(self, now: float) -> int:

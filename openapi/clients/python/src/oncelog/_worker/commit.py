@@ -16,37 +16,41 @@ from functools import partial
 from typing import Any
 
 from .._record import Outgoing
-from .._runtime.threads import Pool
+from .._runtime.threads import ThreadPool
 from .._server import Error
 from .claim_policy import ClaimPolicy
-from .dead_letters import Letter, store_first_fit
+from .dead_letters import DeadLetter, store_first_accepted_variant
 from .job import Job
-from .lease import REPLACED, Lease
+from .lease import REPLACED, PartitionLease
 from .ranges import parse_ranges, ranges_text
 from .window import Progress
 
 MAX_COMMITS = 1_000  # in one transaction
 
-_RENEW_AT, _RIDE_ALONG_AT = 1 / 3, 1 / 6  # parts of a lease
-_MAX_LETTERS, _MAX_LETTER_BYTES = 100, 256 << 10  # in one transaction
-_MAX_LETTER_REQUESTS = 16
+_RENEW_AT, _PIGGYBACK_AT = 1 / 3, 1 / 6  # parts of a lease
+_MAX_DEAD_LETTERS, _MAX_DEAD_LETTER_BYTES = 100, 256 << 10  # in one transaction
+_MAX_DEAD_LETTER_REQUESTS = 16
 _FENCED = ("consumer-fenced", "unknown-consumer", "offset-behind")
 
 
 class Commits:
-    def __init__(self, job: Job, held: list[Lease], policy: ClaimPolicy) -> None:
+    def __init__(self, job: Job, held: list[PartitionLease], policy: ClaimPolicy) -> None:
         self._job, self._server, self._held, self._policy = job, job.server, held, policy
         self._lock = threading.RLock()
-        self._requests = Pool("oncelog-worker", _MAX_LETTER_REQUESTS)
+        self._requests = ThreadPool("oncelog-worker", _MAX_DEAD_LETTER_REQUESTS)
         self._last_took = 0.0  # seconds; the last attempt at a commit or a renewal
 
-    def commit(self, progress: Mapping[Lease, Progress]) -> None:
+    def commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
         """Commits the progress of leases. If one is fenced, it sets that lease's `lost`."""
         if not progress:
             return
         with self._lock:
             try:
-                self._server.retry(lambda: self._try({**self._renewals(), **progress}), math.inf, self._job.is_late)
+                self._server.retry(
+                    lambda: self._attempt_commit({**self._renewals(), **progress}),
+                    math.inf,
+                    self._job.is_past_stop_timeout,
+                )
             except Error as error:
                 for lease in progress:
                     _lose_or_raise(lease, error)
@@ -55,7 +59,7 @@ class Commits:
         """Tries once to renew the leases, if one of them needs it and no commit is under way."""
         if self._renewals(_RENEW_AT) and self._lock.acquire(blocking=False):
             try:
-                self._try(self._renewals())
+                self._attempt_commit(self._renewals())
             finally:
                 self._lock.release()
 
@@ -63,12 +67,12 @@ class Commits:
         """Tries once to renew the leases, if one of them may have run out."""
         if any(lease.is_overdue() for lease in list(self._held)):
             with self._lock:
-                self._try(self._renewals())
+                self._attempt_commit(self._renewals())
 
-    def _renewals(self, age: float = _RIDE_ALONG_AT) -> dict[Lease, Progress]:
+    def _renewals(self, age: float = _PIGGYBACK_AT) -> dict[PartitionLease, Progress]:
         return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
 
-    def _try(self, progress: Mapping[Lease, Progress]) -> None:
+    def _attempt_commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
         """Makes one attempt at a commit, and deals with a refusal. Raises if the server does not answer."""
         waiting = list(progress)
         while waiting := [lease for lease in waiting if not lease.lost]:
@@ -82,22 +86,22 @@ class Commits:
                     self._handle_refusal(leases[0], progress[leases[0]], error)
                 elif (blamed := blamed_commit(error)) is None:
                     for lease in leases:
-                        self._try({lease: progress[lease]})
+                        self._attempt_commit({lease: progress[lease]})
                 else:
                     self._handle_refusal(leases[blamed], progress[leases[blamed]], error)
                     del waiting[blamed]
                     continue
             del waiting[:MAX_COMMITS]
 
-    def _handle_refusal(self, lease: Lease, reached: Progress, error: Error) -> None:
+    def _handle_refusal(self, lease: PartitionLease, reached: Progress, error: Error) -> None:
         if reached.done and error.code == "invalid-argument":  # the server has no room for the ranges
-            self._try({lease: Progress(reached.position)})
+            self._attempt_commit({lease: Progress(reached.position)})
         elif reached == Progress(lease.position) or error.code in REPLACED:
             lease.lost = lease.lost or error  # the next claim reports what is wrong
         else:
             _lose_or_raise(lease, error)
 
-    def _send(self, progress: Mapping[Lease, Progress]) -> None:
+    def _send(self, progress: Mapping[PartitionLease, Progress]) -> None:
         # A request that is lost must not use up the lease, but a server that is always slow must get its time.
         usual = self._server.http.timeout.read or math.inf
         timeout = min(self._job.options.lease * _RENEW_AT + 2 * self._last_took, usual)
@@ -119,7 +123,7 @@ class Commits:
         for lease, reached in progress.items():
             _confirm(lease, reached, began)
 
-    def commit_results(self, results: Mapping[Lease, tuple[int, Sequence[Outgoing]]]) -> None:
+    def commit_results(self, results: Mapping[PartitionLease, tuple[int, Sequence[Outgoing]]]) -> None:
         """Stores the results of leases, and commits their positions, in one transaction.
 
         A lease that is fenced is left out, and its `lost` is set. Any other refusal is raised, and nothing is stored.
@@ -136,10 +140,10 @@ class Commits:
                     for lease in leases:
                         _lose_or_raise(lease, error)
 
-    def _send_results(self, results: Mapping[Lease, tuple[int, Sequence[Outgoing]]]) -> None:
+    def _send_results(self, results: Mapping[PartitionLease, tuple[int, Sequence[Outgoing]]]) -> None:
         began = time.monotonic()
         parts = [(self._in_transaction(lease, Progress(at)), records) for lease, (at, records) in results.items()]
-        self._job.writer.commit(parts, self._job.is_late)
+        self._job.writer.commit(parts, self._job.is_past_stop_timeout)
 
         now = time.monotonic()
         self._policy.note_write(now, now - began)
@@ -148,68 +152,76 @@ class Commits:
             if records:
                 lease.after = position - 1
 
-    def commit_letters(self, progress: Mapping[Lease, Progress], due: Mapping[Lease, list[Letter]]) -> set[Letter]:
+    def commit_with_dead_letters(
+        self, progress: Mapping[PartitionLease, Progress], due: Mapping[PartitionLease, list[DeadLetter]]
+    ) -> set[DeadLetter]:
         """Commits the progress, and then each partition's letters with their offsets as done. Returns those stored.
 
         The server refuses such a transaction if an offset is done already, so no record gets two letters.
         """
         with self._lock:
             self.commit(progress)
-            stores = [self._requests.run(partial(self._store_letters, *of_lease)) for of_lease in due.items()]
+            stores = [self._requests.run(partial(self._store_dead_letters, *of_lease)) for of_lease in due.items()]
             wait(stores)
-            return {letter for store in stores for letter in store.result()}
+            return {dead_letter for store in stores for dead_letter in store.result()}
 
-    def _store_letters(self, lease: Lease, letters: list[Letter]) -> list[Letter]:
+    def _store_dead_letters(self, lease: PartitionLease, dead_letters: list[DeadLetter]) -> list[DeadLetter]:
         stored = []
-        for group in _groups(letters, _MAX_LETTERS if self._job.takes_several_letters else 1):
+        for group in _groups(dead_letters, _MAX_DEAD_LETTERS if self._job.takes_several_dead_letters else 1):
             are_all_stored = len(group) > 1 and not lease.lost and self._store_together(lease, group)
-            for letter in group:
-                if are_all_stored or (not lease.lost and self._store_letter(lease, letter)):
-                    letter.log_stored()
-                    stored.append(letter)
+            for dead_letter in group:
+                if are_all_stored or (not lease.lost and self._store_dead_letter(lease, dead_letter)):
+                    dead_letter.log_stored()
+                    stored.append(dead_letter)
         return stored
 
-    def _store_together(self, lease: Lease, letters: list[Letter]) -> bool:
+    def _store_together(self, lease: PartitionLease, dead_letters: list[DeadLetter]) -> bool:
         try:
-            self._send_letters(lease, {letter.offset: letter.forms[0] for letter in letters})
+            self._send_dead_letters(
+                lease, {dead_letter.offset: dead_letter.variants[0] for dead_letter in dead_letters}
+            )
         except Error:
             return False
         return True
 
-    def _store_letter(self, lease: Lease, letter: Letter) -> bool:
+    def _store_dead_letter(self, lease: PartitionLease, dead_letter: DeadLetter) -> bool:
         try:
-            store_first_fit(letter.forms, lambda form: self._send_letters(lease, {letter.offset: form}))
+            store_first_accepted_variant(
+                dead_letter.variants, lambda variant: self._send_dead_letters(lease, {dead_letter.offset: variant})
+            )
         except Error as error:
             if error.code != "invalid-argument" and not _may_be_fenced(error):
                 raise
-            return self._is_done(lease, letter.offset, error)
+            return self._is_done(lease, dead_letter.offset, error)
         return True
 
-    def _send_letters(self, lease: Lease, letters: Mapping[int, Outgoing]) -> None:
-        reached = Progress(lease.position, tuple((offset, offset) for offset in sorted(letters)))
-        self._job.writer.commit([(self._in_transaction(lease, reached), list(letters.values()))], self._job.is_late)
-        lease.after = max(letters)
+    def _send_dead_letters(self, lease: PartitionLease, dead_letters: Mapping[int, Outgoing]) -> None:
+        reached = Progress(lease.position, tuple((offset, offset) for offset in sorted(dead_letters)))
+        self._job.writer.commit(
+            [(self._in_transaction(lease, reached), list(dead_letters.values()))], self._job.is_past_stop_timeout
+        )
+        lease.after = max(dead_letters)
 
-    def _is_done(self, lease: Lease, offset: int, refusal: Error) -> bool:
+    def _is_done(self, lease: PartitionLease, offset: int, refusal: Error) -> bool:
         """Finds out what has become of a letter. "Fenced" is also the answer if its record has been erased."""
         try:
-            consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._job.is_late)
+            consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._job.is_past_stop_timeout)
         except Error as error:
             _lose_or_raise(lease, error)
             return False
-        for now in consumer["partitions"]:
-            if _continues(now, lease):
-                if is_done := _has_finished(now, offset):
+        for position in consumer["partitions"]:
+            if _continues(position, lease):
+                if is_done := _has_finished(position, offset):
                     lease.after = offset
                 return is_done
         lease.lost = lease.lost or refusal
         return False
 
-    def _in_transaction(self, lease: Lease, reached: Progress) -> dict[str, Any]:
+    def _in_transaction(self, lease: PartitionLease, reached: Progress) -> dict[str, Any]:
         whose = {"topic": self._job.topic, "consumer": self._job.consumer, "partition": lease.partition}
         return {**whose, **self._body(lease, reached)}
 
-    def _body(self, lease: Lease, reached: Progress) -> dict[str, Any]:
+    def _body(self, lease: PartitionLease, reached: Progress) -> dict[str, Any]:
         """The server adds a commit's ranges to those that it has, so only the new ones are sent."""
         body: dict[str, Any] = {"nextOffset": reached.position, "generation": lease.generation}
         if done := ranges_text(one for one in reached.done if one not in lease.confirmed):
@@ -229,13 +241,13 @@ def blamed_commit(error: Error) -> int | None:
     return None
 
 
-def _confirm(lease: Lease, reached: Progress, began: float) -> None:
+def _confirm(lease: PartitionLease, reached: Progress, began: float) -> None:
     lease.position, lease.renewed = reached.position, began
     if reached.done:
         lease.confirmed = frozenset(reached.done)
 
 
-def _continues(position: Mapping[str, Any], lease: Lease) -> bool:
+def _continues(position: Mapping[str, Any], lease: PartitionLease) -> bool:
     """Tells whether a position on the server still belongs to the lease, and includes its last transaction."""
     is_same_lease = (position["partition"], position["generation"]) == (lease.partition, lease.generation)
     return is_same_lease and (lease.after is None or _has_finished(position, lease.after))
@@ -246,14 +258,14 @@ def _has_finished(position: Mapping[str, Any], offset: int) -> bool:
     return offset < position["nextOffset"] or any(first <= offset <= last for first, last in ranges)
 
 
-def _groups(letters: list[Letter], most: int) -> Iterator[list[Letter]]:
-    group, size = list[Letter](), 0
-    for letter in letters:
-        length = len(letter.forms[0].json)
-        if group and (len(group) == most or size + length > _MAX_LETTER_BYTES):
+def _groups(dead_letters: list[DeadLetter], max_count: int) -> Iterator[list[DeadLetter]]:
+    group, size = list[DeadLetter](), 0
+    for dead_letter in dead_letters:
+        length = len(dead_letter.variants[0].json)
+        if group and (len(group) == max_count or size + length > _MAX_DEAD_LETTER_BYTES):
             yield group
             group, size = [], 0
-        group.append(letter)
+        group.append(dead_letter)
         size += length
     yield group
 
@@ -269,7 +281,7 @@ def _may_be_fenced(error: Error) -> bool:
     return not _is_refusal(error) or error.code in _FENCED
 
 
-def _lose_or_raise(lease: Lease, error: Error) -> None:
+def _lose_or_raise(lease: PartitionLease, error: Error) -> None:
     if not _may_be_fenced(error):
         raise error
     lease.lost = lease.lost or error  # the next claim shows what is committed, and fences attempts still under way

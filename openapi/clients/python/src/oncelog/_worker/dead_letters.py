@@ -14,16 +14,16 @@ from .._server import Error, Server, Stopped, blames_content, path
 
 
 @dataclass(eq=False)
-class Letter:
+class DeadLetter:
     offset: int  # of its record
-    forms: list[Outgoing]  # see `dead_letters`
+    variants: list[Outgoing]  # see `dead_letter_variants`
     origin: str  # the topic, partition and offset of its record
     attempts: int
     reason: str
 
     def log_stored(self) -> None:
         message = "%s: the record has become a dead letter in the topic %s after attempt %d: %s"
-        logger.warning(message, self.origin, self.forms[0].topic, self.attempts, self.reason)
+        logger.warning(message, self.origin, self.variants[0].topic, self.attempts, self.reason)
 
 
 def reason_of(failure: BaseException) -> str:
@@ -46,7 +46,9 @@ def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
             logger.warning(warning, topic, error)
 
 
-def dead_letters(topic: str, record: dict[str, Any], origin: str, consumer: str, reason: str) -> Iterator[Outgoing]:
+def dead_letter_variants(
+    topic: str, record: dict[str, Any], origin: str, consumer: str, reason: str
+) -> Iterator[Outgoing]:
     """Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
 
     The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
@@ -63,12 +65,12 @@ def dead_letters(topic: str, record: dict[str, Any], origin: str, consumer: str,
     yield encode(topic, b"", None, None, {**short, "oncelog-error": reason[:100]}, None, None)
 
 
-def store_first_fit(letters: Iterable[Outgoing], store: Callable[[Outgoing], None]) -> None:
+def store_first_accepted_variant(variants: Iterable[Outgoing], store: Callable[[Outgoing], None]) -> None:
     """Stores the first form of a letter that the server takes."""
-    *larger, shortest = letters
-    for letter in larger:
+    *larger, shortest = variants
+    for variant in larger:
         try:
-            return store(letter)
+            return store(variant)
         except Error as error:
             if not blames_content(error):
                 raise

@@ -19,18 +19,18 @@ from .._blame import find_producer_error
 from .._reader import Start
 from .._record import Outgoing, decode
 from .._runtime.logs import logger, warn_once
-from .._runtime.threads import Pool
+from .._runtime.threads import ThreadPool
 from .._server import Server, invalid, path
 from .._transaction import Transaction, Writer
-from .dead_letters import Letter, dead_letters, reason_of
+from .dead_letters import DeadLetter, dead_letter_variants, reason_of
 from .handlers import check_returned, warn_of_ignored_failure
-from .lease import Lease, Page, Stored
+from .lease import PartitionLease, RecordPage, Stored
 from .page_limits import PageLimits
 
 _T = TypeVar("_T")
 
 # The calls end after so many seconds, or bytes of results. Then they are committed, and other partitions get a turn.
-TURN_TIME, TURN_BYTES = 1.0, 256 << 10
+MAX_ROUND_TIME, MAX_ROUND_BYTES = 1.0, 256 << 10
 _MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
 MAX_CONCURRENCY = 256
 TICK = 0.05  # seconds between two looks at the clock and at `stop`
@@ -74,10 +74,10 @@ class Options:
 
 
 @dataclass(eq=False)
-class Turn:
+class HandlerBatch:
     """What the handler has done with the records of a page."""
 
-    page: Page
+    page: RecordPage
     results: list[list[Outgoing]] = field(default_factory=list)  # of each record that is done
     size: int = 0  # of the results, in bytes
     failure: BaseException | None = None  # at the record after them
@@ -105,7 +105,7 @@ class Job:
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
     halted: bool = False
     max_ranges: int = 500  # that the server stores with a position
-    takes_several_letters: bool = False  # the server lists them even if they come in one transaction
+    takes_several_dead_letters: bool = False  # the server lists them even if they come in one transaction
     takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
     takes_release: bool = False  # the server accepts `release` in claims
     takes_within: bool = False  # the server checks the cursor of a commit
@@ -113,8 +113,8 @@ class Job:
     page_limits: PageLimits = field(default_factory=PageLimits)
     context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
     _caller_exception: BaseException | None = field(default_factory=lambda: sys.exc_info()[1])  # that it is handling
-    _requests: Pool = field(default_factory=lambda: Pool("oncelog-worker", _MAX_REQUESTS))
-    _handlers: Pool = field(default_factory=lambda: Pool("oncelog-handler", MAX_CONCURRENCY))
+    _requests: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-worker", _MAX_REQUESTS))
+    _handlers: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-handler", MAX_CONCURRENCY))
     _stopped_at: float = math.inf
     _last_call: float = -math.inf  # when it ended
 
@@ -128,7 +128,7 @@ class Job:
             self._stopped_at = min(self._stopped_at, time.monotonic())
         return self._stopped_at < math.inf
 
-    def is_late(self) -> bool:
+    def is_past_stop_timeout(self) -> bool:
         """Tells whether the job has stopped, and has waited long enough for the server since its last call."""
         return self.stopped() and time.monotonic() > max(self._stopped_at, self._last_call) + _STOP_TIME
 
@@ -139,34 +139,38 @@ class Job:
     def wait(self, *requests: Future[Any] | None) -> bool:
         """Waits for requests to end. Returns False if the job becomes late first."""
         while wait([one for one in requests if one], TICK).not_done:
-            if self.is_late():
+            if self.is_past_stop_timeout():
                 return False
         return True
 
-    def call(self, turn: Turn, end: float) -> None:
+    def call(self, batch: HandlerBatch, end: float) -> None:
         """Hands a page's records to the handler, until one fails or the time `end` has come."""
-        calls = self._call_handler(turn, end)
+        calls = self._call_handler(batch, end)
         if self.on_loop:
             self.context.copy().run(self.on_loop, calls).result()
         else:
             _drive_here(calls)
 
-    def start_call(self, turn: Turn) -> Future[None]:
+    def start_call(self, batch: HandlerBatch) -> Future[None]:
         """Like `call`, but in a task or a thread of its own."""
-        calls = self._call_handler(turn, math.inf)
+        calls = self._call_handler(batch, math.inf)
         if self.on_loop:
             return self.context.copy().run(self.on_loop, calls)
         return self._handlers.run(partial(self.context.copy().run, _drive_here, calls))
 
-    def failure_of(self, turn: Turn) -> BaseException | None:
+    def failure_of(self, batch: HandlerBatch) -> BaseException | None:
         """Returns what the handler has raised. Cancelling the worker cancels the handler, which does not count."""
-        return None if self.halted and isinstance(turn.failure, CancelledError) else turn.failure
+        return None if self.halted and isinstance(batch.failure, CancelledError) else batch.failure
 
-    async def _call_handler(self, turn: Turn, end: float) -> None:
+    async def _call_handler(self, batch: HandlerBatch, end: float) -> None:
         """This is a coroutine so that asyncio can run a whole turn on its loop, with one change of threads."""
-        lease, began = turn.page.lease, time.monotonic()
-        for record in decode(turn.page.records, lease.partition, self.options.raw):
-            if lease.lost or self.stopped() or (turn.results and (turn.size > TURN_BYTES or time.monotonic() > end)):
+        lease, began = batch.page.lease, time.monotonic()
+        for record in decode(batch.page.records, lease.partition, self.options.raw):
+            if (
+                lease.lost
+                or self.stopped()
+                or (batch.results and (batch.size > MAX_ROUND_BYTES or time.monotonic() > end))
+            ):
                 return
             tx = Transaction() if self.transactional else None
             try:
@@ -175,22 +179,22 @@ class Job:
                     returned = await returned
                 results = tx._end() if tx else []
             except (Exception, CancelledError) as error:  # the handler may have awaited a task that was cancelled
-                turn.failure = error
+                batch.failure = error
                 return
             finally:
                 if tx:
                     tx._abort_if_open()
                 self._last_call = ended = time.monotonic()
-                turn.took = ended - began
+                batch.took = ended - began
             if results:
-                turn.size += sum(len(result.json) for result in results)
+                batch.size += sum(len(result.json) for result in results)
             if returned is not None:
                 check_returned(returned, has_loop=self.on_loop is not None)
                 warn_of_ignored_failure(returned, self.consumer)
-            turn.results.append(results)
+            batch.results.append(results)
 
     def count_failure(
-        self, lease: Lease, record: Stored, attempt: int, failure: BaseException, is_hopeless: bool = False
+        self, lease: PartitionLease, record: Stored, attempt: int, failure: BaseException, is_hopeless: bool = False
     ) -> float | None:
         """Logs a failed attempt. Returns the delay before the next, or None if it was the last.
 
@@ -217,10 +221,12 @@ class Job:
             first = Options.retry_delay
         return min(first * 2.0 ** min(attempt - 1, 30), max(_MAX_DELAY, first)) * random.uniform(0.8, 1.2)
 
-    def letter(self, lease: Lease, record: Stored, attempts: int, failure: BaseException) -> Letter:
+    def dead_letter(self, lease: PartitionLease, record: Stored, attempts: int, failure: BaseException) -> DeadLetter:
         origin, reason = self._origin(lease, record), reason_of(failure)
-        forms = list(dead_letters(str(self.options.dead_letter_topic), record, origin, self.consumer, reason))
-        return Letter(record["offset"], forms, origin, attempts, reason)
+        variants = list(
+            dead_letter_variants(str(self.options.dead_letter_topic), record, origin, self.consumer, reason)
+        )
+        return DeadLetter(record["offset"], variants, origin, attempts, reason)
 
-    def _origin(self, lease: Lease, record: Stored) -> str:
+    def _origin(self, lease: PartitionLease, record: Stored) -> str:
         return f"{self.topic}/{lease.partition}/{record['offset']}"

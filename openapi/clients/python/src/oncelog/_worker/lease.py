@@ -17,7 +17,7 @@ REPLACED = ("position-lost", "unknown-topic", "topic-deleting", "unknown-partiti
 
 
 @dataclass(eq=False)
-class Lease:
+class PartitionLease:
     member: str
     partition: int
     generation: int
@@ -43,10 +43,10 @@ class Lease:
 
 
 @dataclass(eq=False)
-class Page:
+class RecordPage:
     """The records of one claim or read."""
 
-    lease: Lease
+    lease: PartitionLease
     records: list[Stored]
     end: int  # the position after them
     is_last: bool = False  # the partition seems to have no more for now

@@ -12,15 +12,15 @@ from functools import partial
 from itertools import count
 from typing import Any
 
-from .._runtime.threads import Pool
+from .._runtime.threads import ThreadPool
 from .._server import Error
 from .claim_policy import MAX_KEPT, ClaimPolicy
-from .lease import Lease
+from .lease import PartitionLease
 
 _MAX_RELEASED = 1_024  # generations in one request
 
 
-class Members:
+class MemberNames:
     """The names of one worker, and the leases that it has yet to release. Any thread may call it.
 
     A claim ends all leases of its name, so a name claims again only after the worker has finished with all of them.
@@ -39,7 +39,7 @@ class Members:
         self._unused: list[str] = []  # names without such leases
         self._fenced: set[str] = set()  # names that have lost a lease, and so may hold others that are unknown
         self._ended: list[int] = []  # generations to release
-        self._requests = Pool("oncelog-worker", MAX_KEPT)
+        self._requests = ThreadPool("oncelog-worker", MAX_KEPT)
 
     def claimant(self) -> str:
         """Returns the name for a claim. It stays the same until a claim gets leases."""
@@ -55,7 +55,7 @@ class Members:
         with self._lock:
             self._lease_counts[member], self._claimant = leases, None
 
-    def note_ended(self, lease: Lease, was_fenced: bool) -> None:
+    def note_ended(self, lease: PartitionLease, was_fenced: bool) -> None:
         """Queues the release of a lease, for the next claim or for `release_ended`."""
         with self._lock:
             self._ended.append(lease.generation)

@@ -6,7 +6,7 @@ results, as for a tenant whose topic was deleted, each of them would otherwise w
 
 from __future__ import annotations
 
-from .lease import Page
+from .lease import RecordPage
 
 
 class PageLimits:
@@ -15,7 +15,7 @@ class PageLimits:
     def __init__(self) -> None:
         self._limits: dict[int, int] = {}  # records, by partition
 
-    def shorten(self, page: Page) -> None:
+    def shorten(self, page: RecordPage) -> None:
         """Leaves the records beyond the partition's limit to a later claim."""
         limit = self._limits.get(page.lease.partition)
         if limit and limit < len(page.records):

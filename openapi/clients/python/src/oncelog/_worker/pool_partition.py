@@ -8,38 +8,40 @@ from collections import OrderedDict
 from heapq import heappop, heappush
 
 from .._record import key_of
-from .dead_letters import Letter
-from .lease import MAX_PAGE_AGE, Page, Stored
+from .dead_letters import DeadLetter
+from .lease import MAX_PAGE_AGE, RecordPage, Stored
 from .ranges import parse_ranges
 from .window import Progress, Window
 
-_MAX_FRESH = 4_000  # records in memory
-_MIN_PAGE, _MIN_SECOND_READ = 100, 8  # records
+_MAX_CACHED = 4_000  # records in memory
+_MIN_PAGE, _MIN_REFETCH = 100, 8  # records
 _WARY_PAUSE = 1 / 16  # seconds between reads that only look for the newest record; a page has up to 1 MiB
 _BRAKED_PAUSE = 1.0  # seconds between attempts
 _MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0  # seconds between commits, each of which makes the server rewrite them
 
 
-class Share:
+class PoolPartition:
     """The window of a lease, and the times and records that go with it. Only one thread may use it."""
 
-    def __init__(self, page: Page, max_ranges: int, assumes_end: bool) -> None:
+    def __init__(self, page: RecordPage, max_ranges: int, assumes_end: bool) -> None:
         """With `assumes_end`, no read has to confirm that the claim's page has reached the end of the partition."""
         self.lease = page.lease
         self.window = Window(self.lease.position, parse_ranges(self.lease.done), max_ranges)
         self.calls: dict[int, float] = {}  # the offsets that the handler has now, and since when, oldest first
-        self.unread: dict[int, bool] = {}  # those that have a place but no content yet, and whether they are retries
-        self.letters: dict[int, Letter] = {}  # those to give up
-        self.reading_on = False
-        self.reading_again: list[range] = []
+        self.awaiting_content: dict[
+            int, bool
+        ] = {}  # those that have a place but no content yet, and whether they are retries
+        self.dead_letters: dict[int, DeadLetter] = {}  # those to give up
+        self.is_reading_next_page = False
+        self.refetching: list[range] = []
         self.at_end = False  # the last page has reached the end of the partition
         self.closed = False  # and its topic is closed
-        self.turn_began = time.monotonic()
+        self.slice_began = time.monotonic()
         self.first_call_at = math.inf  # when its first record got a place
-        self.leaving_since: float | None = None  # from then on it starts nothing more
+        self.draining_since: float | None = None  # from then on it starts nothing more
         self.committed = self.window.progress() if page.records else None  # None: it has begun with a hole
         self.changed = True  # its progress may differ from that
-        self._fresh: OrderedDict[int, tuple[float, Stored]] = OrderedDict()  # by offset, with their arrival
+        self._cache: OrderedDict[int, tuple[float, Stored]] = OrderedDict()  # by offset, with their arrival
         self._retries: list[tuple[float, int, bool]] = []  # a heap of times, with the arguments of `retry`
         self._starts = 0  # since it last read records again
         self._braked_until = self._commit_at = self._read_at = -math.inf
@@ -47,8 +49,8 @@ class Share:
         if assumes_end:
             self.at_end = self.window.next >= page.end
 
-    def places(self) -> int:
-        return len(self.calls) + len(self.unread)
+    def permits(self) -> int:
+        return len(self.calls) + len(self.awaiting_content)
 
     def is_idle(self) -> bool:
         return self.at_end and not self.window
@@ -56,42 +58,42 @@ class Share:
     def is_reading_past_a_run(self) -> bool:
         return not self.at_end and not self.window.untried() and self.window.room() > 0
 
-    def next_read(self, places: int, has_place: bool, most: int) -> int:
+    def next_read(self, permits: int, has_permit: bool, max_records: int) -> int:
         """Returns how many records to read on, or 0. In a backlog, it reads ahead until each place could start one.
 
         At the end of the partition, it reads only once no record waits. Otherwise a worker that has fallen behind would
         start a long poll in each of hundreds of partitions, and the cost of those requests would keep it behind.
         """
         window, now = self.window, time.monotonic()
-        enough = 1 if self.at_end else places
+        enough = 1 if self.at_end else permits
         is_wanted = window.untried() < enough or (window.wary() and now > self._read_at + _WARY_PAUSE)
-        if self.reading_on or self.closed or self.leaving_since is not None or not is_wanted:
+        if self.is_reading_next_page or self.closed or self.draining_since is not None or not is_wanted:
             return 0
-        if (room := window.room()) < (1 if has_place else _MIN_PAGE):
+        if (room := window.room()) < (1 if has_permit else _MIN_PAGE):
             return 0
         self._read_at = now
-        return min(most, max(room, _MIN_PAGE))
+        return min(max_records, max(room, _MIN_PAGE))
 
-    def next_second_read(self, most: int) -> range | None:
+    def next_refetch(self, max_records: int) -> range | None:
         """Returns offsets to read again, because a record has a place but its page is too old.
 
         Starts may follow each other or be scattered, so the length depends on how many the last such read has served.
         """
-        for offset in self.unread:
-            if not any(offset in wanted for wanted in self.reading_again):
-                length, self._starts = min(most, max(2 * self._starts, _MIN_SECOND_READ)), 0
+        for offset in self.awaiting_content:
+            if not any(offset in wanted for wanted in self.refetching):
+                length, self._starts = min(max_records, max(2 * self._starts, _MIN_REFETCH)), 0
                 return range(offset, offset + length)
         return None
 
-    def read_on(self, page: Page) -> None:
+    def add_next_page(self, page: RecordPage) -> None:
         """Takes the next page of the partition, as far as the window has room."""
         if self.is_idle():
-            self.turn_began = time.monotonic()
+            self.slice_began = time.monotonic()
         self._add(page)
         is_whole = self.window.next >= page.end
         self.at_end, self.closed = is_whole and page.is_last, is_whole and page.closed
 
-    def _add(self, page: Page) -> None:
+    def _add(self, page: RecordPage) -> None:
         end = page.end
         for record in page.records:
             if not self.window.add(record["offset"], key_of(record)):
@@ -99,43 +101,47 @@ class Share:
                 break
         self.window.pass_to(end)
         self.changed = True
-        self._remember(page)
+        self._add_to_cache(page)
 
-    def read_again(self, first: int, page: Page) -> None:
+    def add_refetched_page(self, first: int, page: RecordPage) -> None:
         """Takes a page of records that were read before. Those that it has gone past without them are erased."""
-        self._remember(page)
+        self._add_to_cache(page)
         for offset in (*(record["offset"] for record in page.records), page.end):
-            self._forget(first, offset)
+            self._finish_missing(first, offset)
             first = offset + 1
 
     def trim(self, earliest: int) -> int:
         """Goes on at the first record that retention has kept. Returns how many the handler will not get."""
-        lost = self._forget(self.window.position(), earliest) + self.window.unread_before(earliest)
+        lost = self._finish_missing(self.window.position(), earliest) + self.window.unread_before(earliest)
         self.window.pass_to(earliest)
         self.changed = True
         return lost
 
-    def _forget(self, first: int, end: int) -> int:
+    def _finish_missing(self, first: int, end: int) -> int:
         """Finishes records that are gone, and counts them. Those behind a call in its run are found later."""
         gone = 0
         for offset in range(first, min(end, self.window.next)):
-            if offset not in self.calls and offset not in self.letters and self.window.finish(offset, accepted=False):
-                self.unread.pop(offset, None)
+            if (
+                offset not in self.calls
+                and offset not in self.dead_letters
+                and self.window.finish(offset, accepted=False)
+            ):
+                self.awaiting_content.pop(offset, None)
                 self.changed, gone = True, gone + 1
         return gone
 
-    def _remember(self, page: Page) -> None:
+    def _add_to_cache(self, page: RecordPage) -> None:
         for record in page.records:
-            self._fresh.pop(record["offset"], None)
-            self._fresh[record["offset"]] = page.arrived, record
-        while len(self._fresh) > max(_MAX_FRESH, len(page.records)):
-            self._fresh.popitem(last=False)
+            self._cache.pop(record["offset"], None)
+            self._cache[record["offset"]] = page.arrived, record
+        while len(self._cache) > max(_MAX_CACHED, len(page.records)):
+            self._cache.popitem(last=False)
 
     def tick(self) -> None:
         """Drops old records, and ends the delays that are over."""
         now = time.monotonic()
-        while self._fresh and now - next(iter(self._fresh.values()))[0] > MAX_PAGE_AGE:
-            self._fresh.popitem(last=False)
+        while self._cache and now - next(iter(self._cache.values()))[0] > MAX_PAGE_AGE:
+            self._cache.popitem(last=False)
         while self._retries and self._retries[0][0] <= now:
             _, offset, lifts_brake = heappop(self._retries)
             self.window.wake(offset)
@@ -144,26 +150,28 @@ class Share:
 
     def can_start(self, may_retry: bool) -> bool:
         is_braked = self.window.braked() and time.monotonic() < self._braked_until
-        return self.leaving_since is None and not is_braked and self.window.can_take(may_retry)
+        return self.draining_since is None and not is_braked and self.window.can_take(may_retry)
 
-    def take_place(self, may_retry: bool) -> bool:
+    def acquire_permit(self, may_retry: bool) -> bool:
         """Gives the next record a place, after `can_start`. Returns whether it is a retry."""
         taken = self.window.take(may_retry)
         assert taken
-        offset, self.unread[offset] = taken
+        offset, self.awaiting_content[offset] = taken
         now = time.monotonic()
         self.first_call_at, self._braked_until = min(self.first_call_at, now), now + _BRAKED_PAUSE
         return taken[1]
 
     def startable(self) -> list[tuple[Stored, bool]]:
         """Takes the records that have a place and fresh content, and tells of each whether it is a retry."""
-        if not self.unread:
+        if not self.awaiting_content:
             return []
 
         oldest = time.monotonic() - MAX_PAGE_AGE
-        ready = [offset for offset in self.unread if offset in self._fresh and self._fresh[offset][0] >= oldest]
+        ready = [
+            offset for offset in self.awaiting_content if offset in self._cache and self._cache[offset][0] >= oldest
+        ]
         self._starts += len(ready)
-        return [(self._fresh[offset][1], self.unread.pop(offset)) for offset in ready]
+        return [(self._cache[offset][1], self.awaiting_content.pop(offset)) for offset in ready]
 
     def retry(self, offset: int, delay: float, lifts_brake: bool = False) -> None:
         """Schedules an attempt. The record is read again first: it may be gone, or the handler may have changed it.
@@ -171,7 +179,7 @@ class Share:
         A braked window tries all untried records before any retry, one a second. A fenced worker stops only at a retry,
         so without `lifts_brake` it would keep a partition with a backlog for many minutes.
         """
-        self._fresh.pop(offset, None)
+        self._cache.pop(offset, None)
         heappush(self._retries, (time.monotonic() + delay, offset, lifts_brake))
 
     def take_progress(self, at_once: bool) -> Progress | None:

@@ -9,11 +9,11 @@ from typing import NamedTuple
 
 from .._record import Outgoing
 from .._server import Error, blames_content
-from .._topics import Shape
+from .._topics import TopicMetadata
 from .commit import MAX_COMMITS, Commits, blamed_commit
-from .dead_letters import Letter, store_first_fit
-from .job import Job, Turn
-from .lease import Lease
+from .dead_letters import DeadLetter, store_first_accepted_variant
+from .job import HandlerBatch, Job
+from .lease import PartitionLease
 from .window import Progress
 
 _MAX_DESTINATIONS = 100  # partitions that one transaction may append to
@@ -26,12 +26,12 @@ _Sizes = Counter[tuple[str, int]]  # bytes of results, by topic and partition
 class _Part(NamedTuple):
     """Consecutive records of a turn that are committed together."""
 
-    turn: Turn
+    batch: HandlerBatch
     results: list[list[Outgoing]]  # of each record
 
     def position(self) -> int:
         """Returns the offset to commit. The turn's earlier parts must have been committed."""
-        return self.turn.page.position(len(self.results))
+        return self.batch.page.position(len(self.results))
 
     def records(self) -> list[Outgoing]:
         return [result for of_record in self.results for result in of_record]
@@ -40,21 +40,23 @@ class _Part(NamedTuple):
 class RoundCommit:
     def __init__(self, job: Job, commits: Commits) -> None:
         self._job, self._commits = job, commits
-        self._refused: set[Turn] = set()  # their later parts must not be committed, or a record would be skipped
+        self._refused: set[HandlerBatch] = (
+            set()
+        )  # their later parts must not be committed, or a record would be skipped
 
-    def store(self, turns: list[Turn]) -> None:
+    def store(self, batches: list[HandlerBatch]) -> None:
         """Commits the records that are done, with their results, and removes them from their pages.
 
         If the server refuses the results of a single record, that becomes the failure of its turn where dead letters
         are kept. Otherwise no retry could help, and the refusal is raised.
         """
-        fetched = {turn: len(turn.page.records) for turn in turns}
-        self._store_parts([_Part(turn, turn.results) for turn in turns if turn.results or not turn.page.records])
+        fetched = {batch: len(batch.page.records) for batch in batches}
+        self._store_parts([_Part(batch, batch.results) for batch in batches if batch.results or not batch.page.records])
 
-        for turn in turns:
-            if not turn.page.lease.lost:
-                stored = fetched[turn] - len(turn.page.records)
-                self._job.page_limits.note_commit(turn.page.lease.partition, len(turn.results), stored)
+        for batch in batches:
+            if not batch.page.lease.lost:
+                stored = fetched[batch] - len(batch.page.records)
+                self._job.page_limits.note_commit(batch.page.lease.partition, len(batch.results), stored)
 
     def _store_parts(self, parts: list[_Part]) -> None:
         if not any(any(part.results) for part in parts):
@@ -64,40 +66,40 @@ class RoundCommit:
             for transaction in self._split_at_limits(parts[first : first + MAX_COMMITS]):
                 self._store_or_halve(transaction)
 
-    def store_letter(self, turn: Turn, letter: Letter) -> None:
+    def store_dead_letter(self, batch: HandlerBatch, dead_letter: DeadLetter) -> None:
         """Commits the first record of the turn's page with its dead letter."""
-        store_first_fit(letter.forms, lambda form: self._commit([_Part(turn, [[form]])]))
-        if _is_committed(turn.page.lease, letter.offset):
-            letter.log_stored()
+        store_first_accepted_variant(dead_letter.variants, lambda variant: self._commit([_Part(batch, [[variant]])]))
+        if _is_committed(batch.page.lease, dead_letter.offset):
+            dead_letter.log_stored()
 
     def _split_at_limits(self, parts: list[_Part]) -> Iterator[list[_Part]]:
         """Splits beforehand, because a transaction that is refused fails the server's health check."""
         records = [record for part in parts for record in part.records()]
-        shapes = {topic: self._shape_of(topic) for topic in {record.topic for record in records}}
-        if _fits_however_routed(records, shapes):
+        metadata = {topic: self._metadata_of(topic) for topic in {record.topic for record in records}}
+        if _fits_however_routed(records, metadata):
             yield parts
             return
 
         transaction, used = list[_Part](), _Sizes()
-        for turn, results in parts:
+        for batch, results in parts:
             first = 0
             for n, of_record in enumerate(results):
-                needed = _sizes(of_record, shapes, turn.page.lease.partition)
-                if used and needed and not _has_room(used, needed, shapes):
-                    yield [*transaction, _Part(turn, results[first:n])] if n > first else transaction
+                needed = _sizes(of_record, metadata, batch.page.lease.partition)
+                if used and needed and not _fits(used, needed, metadata):
+                    yield [*transaction, _Part(batch, results[first:n])] if n > first else transaction
                     transaction, used, first = [], _Sizes(), n
                 used.update(needed)
-            transaction.append(_Part(turn, results[first:]))
+            transaction.append(_Part(batch, results[first:]))
         yield transaction
 
-    def _shape_of(self, topic: str) -> Shape:
+    def _metadata_of(self, topic: str) -> TopicMetadata:
         with suppress(Error):  # the transaction fails in the same way, and shows which record is the cause
-            return self._job.writer.shape_of(topic, self._job.is_late)
-        return Shape(partitions=1, max_batch_bytes=_MAX_BYTES, valid_until=0)
+            return self._job.writer.metadata_of(topic, self._job.is_past_stop_timeout)
+        return TopicMetadata(partitions=1, max_batch_bytes=_MAX_BYTES, valid_until=0)
 
     def _store_or_halve(self, parts: list[_Part]) -> None:
         """Halves a refused transaction until the record that causes the refusal is alone."""
-        parts = [part for part in parts if part.turn not in self._refused]
+        parts = [part for part in parts if part.batch not in self._refused]
         try:
             self._commit(parts)
         except Error as error:
@@ -106,49 +108,49 @@ class RoundCommit:
                     self._store_or_halve(half)
                 return
 
-            [(turn, results)] = parts
+            [(batch, results)] = parts
             if not (self._job.options.dead_letter_topic and any(results) and _blames_results(error)):
                 raise
-            turn.failure = error
-            self._refused.add(turn)
+            batch.failure = error
+            self._refused.add(batch)
 
     def _commit(self, parts: list[_Part]) -> None:
         if any(any(part.results) for part in parts):
-            self._commits.commit_results({part.turn.page.lease: (part.position(), part.records()) for part in parts})
+            self._commits.commit_results({part.batch.page.lease: (part.position(), part.records()) for part in parts})
         else:
-            self._commits.commit({part.turn.page.lease: Progress(part.position()) for part in parts})
+            self._commits.commit({part.batch.page.lease: Progress(part.position()) for part in parts})
 
-        for turn, results in parts:
-            if not turn.page.lease.lost:
-                turn.page.records = turn.page.records[len(results) :]
+        for batch, results in parts:
+            if not batch.page.lease.lost:
+                batch.page.records = batch.page.records[len(results) :]
 
 
-def _is_committed(lease: Lease, offset: int) -> bool:
+def _is_committed(lease: PartitionLease, offset: int) -> bool:
     """If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored."""
     if isinstance(lease.lost, Error) and lease.lost.code == "offset-behind":
         return bool(lease.lost.problem.get("nextOffset") == offset + 1)
     return lease.position > offset
 
 
-def _fits_however_routed(records: list[Outgoing], shapes: dict[str, Shape]) -> bool:
+def _fits_however_routed(records: list[Outgoing], metadata: dict[str, TopicMetadata]) -> bool:
     """Saves hashing each record key in the usual case of small results for few partitions."""
     size = sum(len(record.json) for record in records)
-    is_small = size <= _MAX_BYTES and all(size <= shape.max_batch_bytes for shape in shapes.values())
-    return is_small and sum(shape.partitions for shape in shapes.values()) <= _MAX_DESTINATIONS
+    is_small = size <= _MAX_BYTES and all(size <= topic.max_batch_bytes for topic in metadata.values())
+    return is_small and sum(topic.partitions for topic in metadata.values()) <= _MAX_DESTINATIONS
 
 
-def _sizes(results: list[Outgoing], shapes: dict[str, Shape], source: int) -> _Sizes:
+def _sizes(results: list[Outgoing], metadata: dict[str, TopicMetadata], source: int) -> _Sizes:
     sizes = _Sizes()
     for result in results:
-        sizes[result.topic, result.route(shapes[result.topic].partitions, lambda: source)] += len(result.json)
+        sizes[result.topic, result.route(metadata[result.topic].partitions, lambda: source)] += len(result.json)
     return sizes
 
 
-def _has_room(used: _Sizes, needed: _Sizes, shapes: dict[str, Shape]) -> bool:
+def _fits(used: _Sizes, needed: _Sizes, metadata: dict[str, TopicMetadata]) -> bool:
     destinations = len(used) + sum(destination not in used for destination in needed)
     if destinations > _MAX_DESTINATIONS or used.total() + needed.total() > _MAX_BYTES:
         return False
-    return all(used[topic, at] + size <= shapes[topic].max_batch_bytes for (topic, at), size in needed.items())
+    return all(used[topic, at] + size <= metadata[topic].max_batch_bytes for (topic, at), size in needed.items())
 
 
 def _halves(parts: list[_Part]) -> list[list[_Part]]:
@@ -156,9 +158,9 @@ def _halves(parts: list[_Part]) -> list[list[_Part]]:
     if half := len(parts) // 2:
         return [parts[:half], parts[half:]]
 
-    [(turn, results)] = parts
+    [(batch, results)] = parts
     if half := len(results) // 2:
-        return [[_Part(turn, results[:half])], [_Part(turn, results[half:])]]
+        return [[_Part(batch, results[:half])], [_Part(batch, results[half:])]]
     return []
 
 

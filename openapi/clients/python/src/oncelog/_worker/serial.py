@@ -25,8 +25,8 @@ from functools import partial
 from .._server import Error
 from .claim import WAIT_MS, Claims
 from .claim_policy import BUSY_AFTER, KEEP_TIME, MAX_KEPT
-from .job import TICK, TURN_BYTES, TURN_TIME, Job, Turn
-from .lease import Lease, Page
+from .job import MAX_ROUND_BYTES, MAX_ROUND_TIME, TICK, HandlerBatch, Job
+from .lease import PartitionLease, RecordPage
 from .results import RoundCommit
 
 
@@ -34,28 +34,30 @@ from .results import RoundCommit
 class _Retry:
     """A record that has failed. Its partition waits for it."""
 
-    page: Page
+    page: RecordPage
     failures: int
     due: float
 
 
-class Serial:
+class SerialDispatcher:
     def __init__(self, job: Job, claims: Claims) -> None:
         self._job, self._claims = job, claims
         self._claiming: Future[None] | None = None
         self._claim_ends = 0.0  # when the server stops waiting for a partition
         self._requests: list[Future[None]] = []  # the last that the loop has waited for
-        self._retries: dict[Lease, _Retry] = {}
+        self._retries: dict[PartitionLease, _Retry] = {}
         self._limit = job.options.max_records  # of the next page
         self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._lock = threading.RLock()  # of the next three
-        self._pages: deque[Page] = deque()  # that wait for the handler
-        self._kept: set[Lease] = set()  # that wait for their next page
-        self._turns: list[Turn] = []  # of this round, whose commit has not begun; the handler is at the last one
+        self._pages: deque[RecordPage] = deque()  # that wait for the handler
+        self._kept: set[PartitionLease] = set()  # that wait for their next page
+        self._batches: list[
+            HandlerBatch
+        ] = []  # of this round, whose commit has not begun; the handler is at the last one
         self._early_commit: Future[None] | None = None  # of the turns before a slow call
-        self._calling_since = self._turn_since = math.inf  # when the handler began this round, and its last turn
+        self._calling_since = self._batch_since = math.inf  # when the handler began this round, and its last turn
         self._last_round, self._was_quick = time.monotonic(), False
-        claims.on_tick = self._share_if_busy
+        claims.on_tick = self._release_if_busy
 
     def run(self) -> None:
         try:
@@ -66,7 +68,7 @@ class Serial:
                 self._release_unwanted()
                 self._queue_retries()
                 if self._pages:
-                    self._take_round()
+                    self._run_round()
                 else:
                     self._claim()
                     with suppress(queue.Empty):
@@ -87,16 +89,16 @@ class Serial:
             idle = [lease for lease in self._kept if not self._claims.may_keep(lease)]
             self._release([*idle, *filter(self._claims.blocks_releases, self._retries)])
 
-    def _release(self, leases: Iterable[Lease]) -> None:
+    def _release(self, leases: Iterable[PartitionLease]) -> None:
         """Releases partitions that the handler is not working on, all with one request."""
         with self._lock:
-            if not (leaving := set(leases)):
+            if not (released := set(leases)):
                 return
 
-            self._kept -= leaving
-            for lease in leaving:
-                self._claims.give_back(lease)
-            self._claims.release_now()
+            self._kept -= released
+            for lease in released:
+                self._claims.release(lease)
+            self._claims.send_releases()
 
     def _queue_retries(self) -> None:
         """Retries and claims take turns. Otherwise slow retries would leave no time for any other partition."""
@@ -106,7 +108,7 @@ class Serial:
             if not is_claim_due and not any(map(self._is_retry, self._pages)):
                 self._pages += [one.page for lease, one in self._retries.items() if lease.lost or one.due <= now]
 
-    def _is_retry(self, page: Page) -> bool:
+    def _is_retry(self, page: RecordPage) -> bool:
         return page.lease in self._retries
 
     def _may_claim(self) -> bool:
@@ -141,10 +143,10 @@ class Serial:
                 return
             self._wakeups.put(None)
 
-    def _may_keep(self, page: Page) -> bool:
+    def _may_keep(self, page: RecordPage) -> bool:
         return page.is_last and not page.closed and self._claims.may_keep(page.lease)
 
-    def _watch(self, lease: Lease, offset: int) -> None:
+    def _await_next_page(self, lease: PartitionLease, offset: int) -> None:
         """Waits for the next page of a kept partition, or gives it back once the worker has been idle for long."""
         page = None
         try:
@@ -163,33 +165,33 @@ class Serial:
                     self._release(self._kept if is_worker_idle else [lease])
             self._wakeups.put(None)
 
-    def _share_if_busy(self) -> None:
+    def _release_if_busy(self) -> None:
         """Gives back the partitions that a slow call keeps waiting, and commits those that came before it."""
         with self._lock:
             now = time.monotonic()
             if now > self._calling_since + BUSY_AFTER:
                 self._release(self._kept.union(self._drop_pages(lambda _: True)))
-            if now > self._turn_since + BUSY_AFTER and not self._early_commit and (finished := self._turns[:-1]):
-                del self._turns[:-1]
+            if now > self._batch_since + BUSY_AFTER and not self._early_commit and (finished := self._batches[:-1]):
+                del self._batches[:-1]
                 self._early_commit = self._job.start(partial(self._commit_early, finished))
 
-    def _drop_pages(self, is_unwanted: Callable[[Lease], bool]) -> set[Lease]:
+    def _drop_pages(self, is_unwanted: Callable[[PartitionLease], bool]) -> set[PartitionLease]:
         """Removes pages from the queue, except retries. Returns their leases."""
         with self._lock:
             dropped = {page.lease for page in self._pages if is_unwanted(page.lease) and not self._is_retry(page)}
             self._pages = deque(page for page in self._pages if page.lease not in dropped)
             return dropped
 
-    def _commit_early(self, turns: list[Turn]) -> None:
-        self._finish(turns, kept=set())
-        self._claims.release_now()
+    def _commit_early(self, batches: list[HandlerBatch]) -> None:
+        self._finish(batches, kept=set())
+        self._claims.send_releases()
 
     def _renew(self) -> None:
         """Finds out whether overdue leases are still this worker's, before the handler gets their records."""
         with suppress(Error):  # the job has stopped
             self._job.server.retry(self._claims.commits.renew_overdue, math.inf, self._job.stopped)
 
-    def _read_again(self, page: Page) -> None:
+    def _refetch(self, page: RecordPage) -> None:
         """No handler or dead letter may get a record that has been erased while its page waited."""
         now = self._claims.read(page.lease, page.position(0), max(len(page.records), 1), 0)
         if now and now.earliest is None:
@@ -198,72 +200,74 @@ class Serial:
         else:  # the next claim reports trimmed records
             self._release([page.lease])
 
-    def _take_round(self) -> None:
+    def _run_round(self) -> None:
         if any(page.lease.is_overdue() for page in self._pages.copy()):
             self._wait_for(self._renew)
-        self._wait_for(*(partial(self._read_again, page) for page in self._pages.copy() if not page.is_fresh()))
+        self._wait_for(*(partial(self._refetch, page) for page in self._pages.copy() if not page.is_fresh()))
         if not self._pages[0].is_fresh():  # it has waited for the reads of the others
-            self._wait_for(partial(self._read_again, self._pages[0]))
+            self._wait_for(partial(self._refetch, self._pages[0]))
         try:
             self._call()
         except BaseException:  # such as Ctrl-C: what is done is done
             self._job.halted = True
-            self._wait_for(partial(self._store, [Turn(turn.page, turn.results[:]) for turn in self._turns]))
+            self._wait_for(
+                partial(self._store, [HandlerBatch(batch.page, batch.results[:]) for batch in self._batches])
+            )
             raise
-        turns, self._turns = self._turns, []
-        self._wait_for(partial(self._end_round, turns))
+        batches, self._batches = self._batches, []
+        self._wait_for(partial(self._end_round, batches))
 
     def _call(self) -> None:
         """Hands the oldest page to the handler, and the next ones that fit into the same commit."""
-        room, size, partitions = self._job.options.max_records, 0, []
+        free_records, size, partitions = self._job.options.max_records, 0, []
         with self._lock:
-            page: Page | None = self._pages.popleft()
+            page: RecordPage | None = self._pages.popleft()
             began = self._calling_since = time.monotonic()
 
         try:
             while page:
                 self._job.page_limits.shorten(page)
                 with self._lock:
-                    self._turns.append(turn := Turn(page))
-                    self._turn_since = time.monotonic()
-                self._job.call(turn, began + TURN_TIME)
+                    self._batches.append(batch := HandlerBatch(page))
+                    self._batch_since = time.monotonic()
+                self._job.call(batch, began + MAX_ROUND_TIME)
                 if page.records:
-                    self._claims.policy.note_handler_time(time.monotonic() - self._turn_since)
+                    self._claims.policy.note_handler_time(time.monotonic() - self._batch_since)
                 partitions.append(page.lease.partition)
-                room, size = room - len(turn.results), size + turn.size
-                is_full = size > TURN_BYTES or time.monotonic() > began + BUSY_AFTER or self._job.stopped()
-                page = None if is_full else self._next_page(room)
+                free_records, size = free_records - len(batch.results), size + batch.size
+                is_full = size > MAX_ROUND_BYTES or time.monotonic() > began + BUSY_AFTER or self._job.stopped()
+                page = None if is_full else self._next_page(free_records)
         finally:
             with self._lock:
-                self._calling_since, self._turn_since, self._last_round = math.inf, math.inf, time.monotonic()
+                self._calling_since, self._batch_since, self._last_round = math.inf, math.inf, time.monotonic()
 
         self._was_quick = self._last_round < began + BUSY_AFTER
         self._claims.policy.note_serial_pages(self._last_round, partitions)
 
-    def _next_page(self, room: int) -> Page | None:
+    def _next_page(self, free_records: int) -> RecordPage | None:
         """A retry joins no round: it may be slow again, and would hold up the commit of the others."""
         with self._lock:
             page = self._pages[0] if self._pages else None
-            fits = page and len(page.records) <= room and page.is_fresh() and not self._is_retry(page)
+            fits = page and len(page.records) <= free_records and page.is_fresh() and not self._is_retry(page)
             return self._pages.popleft() if fits else None
 
-    def _end_round(self, turns: list[Turn]) -> None:
+    def _end_round(self, batches: list[HandlerBatch]) -> None:
         """Commits the turns, and claims the next partitions."""
         if not self._was_quick:  # these were claimed for a handler that was faster
             self._release(self._drop_pages(lambda lease: lease.is_shared))
 
         kept = set()
-        for turn in turns:
-            if len(turn.results) == len(turn.page.records):
+        for batch in batches:
+            if len(batch.results) == len(batch.page.records):
                 self._limit = min(self._job.options.max_records, 2 * self._limit)
-                if self._was_quick and self._may_keep(turn.page):
-                    kept.add(turn)
-            elif turn.results:  # a slow handler should not fetch records that it will not get to
-                self._limit = min(self._job.options.max_records, 2 * len(turn.results))
-        if len(kept) == len(turns):  # the next partition need not wait for this commit
+                if self._was_quick and self._may_keep(batch.page):
+                    kept.add(batch)
+            elif batch.results:  # a slow handler should not fetch records that it will not get to
+                self._limit = min(self._job.options.max_records, 2 * len(batch.results))
+        if len(kept) == len(batches):  # the next partition need not wait for this commit
             self._claim()
 
-        self._finish(turns, kept)
+        self._finish(batches, kept)
         if self._early_commit:
             self._early_commit.result()
             self._early_commit = None
@@ -272,40 +276,40 @@ class Serial:
             if self._may_claim():
                 self._claim()
             else:
-                self._claims.release_now()
+                self._claims.send_releases()
 
-    def _finish(self, turns: list[Turn], kept: set[Turn]) -> None:
+    def _finish(self, batches: list[HandlerBatch], kept: set[HandlerBatch]) -> None:
         """Commits the turns. Then it keeps each partition, gives it back, or retries its record later."""
-        self._store(turns)
-        for turn in turns:
-            if not self._hold_on(turn, turn in kept):
-                self._claims.give_back(turn.page.lease, uncommitted=bool(turn.page.records))
+        self._store(batches)
+        for batch in batches:
+            if not self._keep_or_retry(batch, batch in kept):
+                self._claims.release(batch.page.lease, uncommitted=bool(batch.page.records))
 
-    def _store(self, turns: list[Turn]) -> None:
-        RoundCommit(self._job, self._claims.commits).store([turn for turn in turns if not turn.page.lease.lost])
+    def _store(self, batches: list[HandlerBatch]) -> None:
+        RoundCommit(self._job, self._claims.commits).store([batch for batch in batches if not batch.page.lease.lost])
 
-    def _hold_on(self, turn: Turn, may_keep: bool) -> bool:
+    def _keep_or_retry(self, batch: HandlerBatch, may_keep: bool) -> bool:
         """Lets a partition wait for a retry or its next page. Returns False if it is to be given back instead."""
-        page, lease, failure = turn.page, turn.page.lease, self._job.failure_of(turn)
+        page, lease, failure = batch.page, batch.page.lease, self._job.failure_of(batch)
         earlier = self._retries.pop(lease, None)
         if failure and not lease.lost:
-            return self._retry_later(turn, failure, 1 + (earlier.failures if earlier else 0))
+            return self._retry_later(batch, failure, 1 + (earlier.failures if earlier else 0))
         if lease.lost or not may_keep or len(self._kept) >= MAX_KEPT:
             return False
         with self._lock:
             self._kept.add(lease)
-        self._job.start(partial(self._watch, lease, page.end))
+        self._job.start(partial(self._await_next_page, lease, page.end))
         return True
 
-    def _retry_later(self, turn: Turn, failure: BaseException, attempt: int) -> bool:
+    def _retry_later(self, batch: HandlerBatch, failure: BaseException, attempt: int) -> bool:
         """Counts a failure at the first record. Returns False if the record has become a dead letter instead."""
-        page, record = turn.page, turn.page.records[0]
+        page, record = batch.page, batch.page.records[0]
         page.records, page.end, page.is_last = [record], record["offset"] + 1, False
         page.arrived = -math.inf  # so it is read again: it may be gone, or the handler may have changed its value
         delay = self._job.count_failure(page.lease, record, attempt, failure)
         if delay is None:
-            letter = self._job.letter(page.lease, record, attempt, failure)
-            RoundCommit(self._job, self._claims.commits).store_letter(turn, letter)
+            dead_letter = self._job.dead_letter(page.lease, record, attempt, failure)
+            RoundCommit(self._job, self._claims.commits).store_dead_letter(batch, dead_letter)
             return False
         self._retries[page.lease] = _Retry(page, attempt, time.monotonic() + delay)
         return True

@@ -28,30 +28,30 @@ class Progress(NamedTuple):
 
 
 @dataclass(eq=False, slots=True)
-class _Run:
+class _SameKeyRange:
     """Open records with consecutive offsets and one key. The fields after `key` describe the first of them."""
 
     first: int
     last: int
-    key: _Key | None = None
-    state: Literal["queued", "ready", "under way", "delayed"] = "queued"
+    key: _PerKeyQueue | None = None
+    state: Literal["queued", "ready", "in flight", "delayed"] = "queued"
     failures: int = 0
     began: int = 0  # the number of its newest attempt
     first_failed: int = 0  # the number of the window's newest attempt when it first failed
 
 
 @dataclass(eq=False, slots=True)
-class _Key:
+class _PerKeyQueue:
     """A record key that has open records."""
 
     hashed: int  # two keys with one hash merely wait for each other
-    runs: list[_Run]
+    runs: list[_SameKeyRange]
     suspect: int = 0  # the `first_failed` of its first dead letter since its last success
 
 
-def may_retry(retrying: int, places: int) -> bool:
+def may_retry(retrying: int, permits: int) -> bool:
     """Retries take at most half of the places, and at least one, so that failing records leave room for the others."""
-    return retrying < max(1, places // 2)
+    return retrying < max(1, permits // 2)
 
 
 class Window:
@@ -61,11 +61,11 @@ class Window:
         self.next = first  #: where to read on; every offset before it is open or done
         self.failing = 0  #: how many open records have failed
         self._size = max_ranges - 1  # at most one range follows each run, and a dead letter may add one
-        self._ahead = deque(done)  # the claim's ranges after `next`
+        self._done_ahead = deque(done)  # the claim's ranges after `next`
         self._after_gap = False  # no run has been opened since reading passed one of those ranges
-        self._runs: OrderedDict[_Run, None] = OrderedDict()  # ascending
-        self._by_first: dict[int, _Run] = {}
-        self._keys: dict[int, _Key] = {}
+        self._runs: OrderedDict[_SameKeyRange, None] = OrderedDict()  # ascending
+        self._by_first: dict[int, _SameKeyRange] = {}
+        self._keys: dict[int, _PerKeyQueue] = {}
         self._records = 0
         # The ready records stand in two lines, each sorted by their failures and then their offsets.
         self._untried: list[tuple[int, int]] = []
@@ -95,7 +95,7 @@ class Window:
 
     def unread_before(self, end: int) -> int:
         """Returns how many offsets before `end` are neither open nor done."""
-        return max(0, end - self.next) - sum(len(range(first, min(last + 1, end))) for first, last in self._ahead)
+        return max(0, end - self.next) - sum(len(range(first, min(last + 1, end))) for first, last in self._done_ahead)
 
     def room(self) -> int:
         """Returns how many more runs may fit. At 0, reading on is of no use."""
@@ -103,7 +103,7 @@ class Window:
 
     def _free(self) -> int:
         """A run always fits after one of the claim's ranges, because it takes that range's place."""
-        return max(self._size - len(self._runs) - len(self._ahead), 1 if self._after_gap or not self._runs else 0)
+        return max(self._size - len(self._runs) - len(self._done_ahead), 1 if self._after_gap or not self._runs else 0)
 
     def _is_in_reach(self, offset: int) -> bool:
         return not self._runs or offset - self.position() < _MAX_AHEAD
@@ -113,13 +113,13 @@ class Window:
 
         If it returns False, the record does not fit. The caller must then not pass it, which would count it as done.
         """
-        if offset < self.next or (self._ahead and self._is_done_ahead(offset)):
+        if offset < self.next or (self._done_ahead and self._is_done_ahead(offset)):
             self.pass_to(offset + 1)
             return True
         hashed = None if key is None else hash(key.encode() if isinstance(key, str) else key)
         last = next(reversed(self._runs), None)
         joined = last if last and last.last + 1 == offset and last.key and last.key.hashed == hashed else None
-        passes_a_range = self._ahead and self._ahead[0][1] < offset
+        passes_a_range = self._done_ahead and self._done_ahead[0][1] < offset
         if not self._is_in_reach(offset) or not (joined or passes_a_range or self._free()):
             return False
         if joined:
@@ -132,13 +132,13 @@ class Window:
         return True
 
     def _is_done_ahead(self, offset: int) -> bool:
-        return next((first <= offset for first, last in self._ahead if last >= offset), False)
+        return next((first <= offset for first, last in self._done_ahead if last >= offset), False)
 
     def _open(self, offset: int, hashed: int | None) -> None:
-        run = self._by_first[offset] = _Run(offset, offset)
+        run = self._by_first[offset] = _SameKeyRange(offset, offset)
         self._runs[run], self._after_gap = None, False
         if hashed is not None:
-            run.key = self._keys[hashed] = self._keys.get(hashed) or _Key(hashed, [])
+            run.key = self._keys[hashed] = self._keys.get(hashed) or _PerKeyQueue(hashed, [])
             run.key.runs.append(run)
         if not run.key or run.key.runs[0] is run:
             self._make_ready(run)
@@ -146,14 +146,14 @@ class Window:
     def pass_to(self, offset: int) -> None:
         """Notes that reading has reached an offset. Whatever was not added before it is done."""
         self.next = max(self.next, offset)
-        while self._ahead and self._ahead[0][0] <= self.next:
-            self.next, self._after_gap = max(self.next, self._ahead.popleft()[1] + 1), True
+        while self._done_ahead and self._done_ahead[0][0] <= self.next:
+            self.next, self._after_gap = max(self.next, self._done_ahead.popleft()[1] + 1), True
 
-    def _line_of(self, run: _Run) -> list[tuple[int, int]]:
+    def _ready_queue_of(self, run: _SameKeyRange) -> list[tuple[int, int]]:
         return self._retries if run.failures else self._untried
 
-    def _make_ready(self, run: _Run) -> None:
-        insort(self._line_of(run), (run.failures, run.first))
+    def _make_ready(self, run: _SameKeyRange) -> None:
+        insort(self._ready_queue_of(run), (run.failures, run.first))
         run.state = "ready"
 
     def can_take(self, may_retry: bool) -> bool:
@@ -174,12 +174,12 @@ class Window:
             return None
         self._attempts += 1
         run = self._by_first[offset]
-        run.state, run.began = "under way", self._attempts
+        run.state, run.began = "in flight", self._attempts
         return offset, failures > 0
 
     def fail(self, offset: int) -> None:
         """Delays a record whose attempt has failed, until `wake`."""
-        if (run := self._by_first.get(offset)) and run.state == "under way":
+        if (run := self._by_first.get(offset)) and run.state == "in flight":
             if not run.failures:
                 run.first_failed, self._wary = self._attempts, _WARY_FOR
                 self._failed += 1
@@ -189,7 +189,7 @@ class Window:
 
     def postpone(self, offset: int) -> None:
         """Like `fail`, for a record whose attempt was never made."""
-        if (run := self._by_first.get(offset)) and run.state == "under way":
+        if (run := self._by_first.get(offset)) and run.state == "in flight":
             run.state = "delayed"
 
     def wake(self, offset: int) -> None:
@@ -206,8 +206,8 @@ class Window:
         if accepted:
             self._note_accepted(run)
         if run.state == "ready":
-            line = self._line_of(run)
-            del line[bisect_left(line, (run.failures, offset))]
+            ready_queue = self._ready_queue_of(run)
+            del ready_queue[bisect_left(ready_queue, (run.failures, offset))]
         was_first_of_key = run.state != "queued"
         self._records -= 1
         self.failing -= run.failures > 0
@@ -224,7 +224,7 @@ class Window:
             self._make_ready(run.key.runs[0])
         return True
 
-    def _note_accepted(self, run: _Run) -> None:
+    def _note_accepted(self, run: _SameKeyRange) -> None:
         self._accepted, self._failed = max(self._accepted, run.began), 0
         if not run.failures:
             self._wary = max(0, self._wary - 1)
@@ -247,10 +247,10 @@ class Window:
 
     def progress(self) -> Progress:
         """This is the only call that looks at every run."""
-        position, runs = self.position(), [*self._runs, _Run(self.next, self.next)]
+        position, runs = self.position(), [*self._runs, _SameKeyRange(self.next, self.next)]
         between = [(a.last + 1, b.first - 1) for a, b in pairwise(runs) if a.last + 1 < b.first]
         done, end = list[Range](), position + _MAX_AHEAD
-        for first, last in (*between, *self._ahead):
+        for first, last in (*between, *self._done_ahead):
             if first >= end:
                 break
             if done and done[-1][1] + 1 == first:

@@ -11,14 +11,14 @@ from uuid import uuid4
 from .._limits import Limits
 from .._reader import start_text
 from .._runtime.logs import logger
-from .._runtime.threads import Pool, settle, start_thread
+from .._runtime.threads import ThreadPool, complete_future, start_thread
 from .._server import Error, path
 from .claim import Claims
 from .dead_letters import check_dead_letter_topic
 from .handlers import check_handler
 from .job import TICK, Job
-from .pool import Dispatcher
-from .serial import Serial
+from .pool import PoolDispatcher
+from .serial import SerialDispatcher
 
 
 def run(job: Job) -> None:
@@ -46,11 +46,11 @@ def _run(job: Job) -> None:
         return _work_concurrently(job, f"{name}-0", claim)
     if options.workers == 1:
         return _work(job, f"{name}-0", claim)
-    pool = Pool("oncelog-worker", options.workers)
+    pool = ThreadPool("oncelog-worker", options.workers)
     try:
         names = [f"{name}-{n}" for n in range(options.workers)]
         running = [pool.submit(partial(job.context.copy().run, _work, job, one, claim)) for one in names]
-        pool.stand_in()
+        pool.run_if_threadless()
         _wait_for_first(running)
     finally:
         job.halted = True
@@ -79,7 +79,7 @@ def _prepare(job: Job) -> dict[str, Any]:
     if limits.closes_topics or "release" in limits.capabilities:
         claim["untilClosed"] = True
     if limits.max_done_ranges:  # both came with 0.8
-        job.max_ranges, job.takes_several_letters = limits.max_done_ranges, True
+        job.max_ranges, job.takes_several_dead_letters = limits.max_done_ranges, True
     job.takes_positions = "positions" in limits.capabilities
     job.takes_release = "release" in limits.capabilities
     job.takes_within = "commit-within" in limits.capabilities
@@ -105,14 +105,14 @@ def _warn_of_idle_workers(job: Job) -> None:
 
 def _work(job: Job, name: str, claim: dict[str, Any]) -> None:
     with Claims(job, name, claim) as claims:
-        Serial(job, claims).run()
+        SerialDispatcher(job, claims).run()
 
 
 def _work_concurrently(job: Job, name: str, claim: dict[str, Any]) -> None:
     """The dispatcher has a thread of its own, where Ctrl-C cannot interrupt it halfway through a decision."""
     ended: Future[None] = Future()
     with Claims(job, name, claim) as claims:
-        if not start_thread("oncelog-worker", partial(settle, ended, Dispatcher(job, claims).run)):
+        if not start_thread("oncelog-worker", partial(complete_future, ended, PoolDispatcher(job, claims).run)):
             raise RuntimeError("concurrency needs threads, but Python cannot start one")
         try:
             _wait_for_first([ended])
