@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/internal/logtest"
 )
 
 // A waitingLog stores each line with a producer, and waits for the result while it holds its lock, as the output of
@@ -122,4 +123,34 @@ func TestCloseWaitsForASlowLog(t *testing.T) {
 			t.Errorf("after Close, the log has stored %q, want the warning about the failed record", got)
 		}
 	})
+}
+
+func TestCloseWaitsForTheLinesAboutAnOutage(t *testing.T) {
+	for name, use := range map[string]func(*testing.T, *producer.Producer){
+		"producer": func(t *testing.T, p *producer.Producer) {
+			noError(t, writeBySend(t.Context(), p, rec("second")))
+		},
+		"reader of its client": func(t *testing.T, p *producer.Producer) {
+			for _, err := range p.Client().Read(t.Context(), "t", 0, producer.Read{Offset: producer.Earliest}) {
+				noError(t, err)
+				break
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				log := logtest.Capture(t)
+				log.Delay = 2 * time.Second
+				p := w.producer()
+				noError(t, writeBySend(t.Context(), p, rec("first")))
+
+				outageEnd := time.Now().Add(20 * time.Second)
+				w.setFaults(func(r request) fault { return fault{loseRequest: r.At.Before(outageEnd)} })
+				use(t, p)
+				closeProducer(t, p)
+
+				log.Want("keep failing", "succeed again")
+			})
+		})
+	}
 }

@@ -13,7 +13,8 @@ import (
 
 // A Log collects lines in the format of [slog.TextHandler].
 type Log struct {
-	// Delay is how long each line takes.
+	// Delay is how long each line takes. In virtual time, lines must not overlap, because the clock would stop while the
+	// second one waits for the handler's mutex.
 	Delay time.Duration
 
 	tb    testing.TB
