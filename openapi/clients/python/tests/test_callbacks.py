@@ -35,7 +35,7 @@ class CallbackTest(Case):
         return outcome
 
     def tearDown(self):
-        if self.sender._producer.is_idle():
+        if self.sender._producer._sender.is_idle():
             self.sender._parts.closer.close()
 
     def test_wait_for_its_own_partition_raises(self):

@@ -68,7 +68,8 @@ class WriteTest(Case):
     flags = ("--max-body-bytes", "48MiB")
 
     def test_send_raises_a_refusal_that_arrives_before_it_waits(self):
-        with mock.patch("oncelog._runtime.threads.ThreadPool.run_if_threadless", lambda pool: pool.wait()), self.assertCode("unknown-topic"):
+        wait_for_threads = mock.patch("oncelog._runtime.threads.ThreadPool.run_if_threadless", lambda pool: pool.wait())
+        with wait_for_threads, self.assertCode("unknown-topic"):
             self.log.send("missing", 1)
 
     def test_number_as_a_timestamp(self):

@@ -61,7 +61,7 @@ class ClientTest(unittest.TestCase):
         faults = ["lost answer", "503 before", "503 after", "reset", "half an answer"]
         line = Line(self.server, *(fate for fault in faults for fate in (fault, "pass")))
         self.addCleanup(line.server_close)
-        with mock.patch("oncelog._producer.producer._MAX_BATCH", 10), Client(line.url) as log:
+        with mock.patch("oncelog._producer.partition_queue._MAX_BATCH", 10), Client(line.url) as log:
             acks = [log.send(topic, n, partition=n % 2) for n in range(300)]
         self.assertEqual([ack.result().offset for ack in acks], [n // 2 for n in range(300)])
         self.assertTrue(any(ack.result().duplicate for ack in acks))
@@ -74,7 +74,7 @@ class ClientTest(unittest.TestCase):
         topic = self.topic()
         line = Line(self.server, "pass", "pass", "server killed")
         self.addCleanup(line.server_close)
-        with mock.patch("oncelog._producer.producer._MAX_BATCH", 100), Client(line.url) as log:
+        with mock.patch("oncelog._producer.partition_queue._MAX_BATCH", 100), Client(line.url) as log:
             for n in range(1000):
                 log.send(topic, n)
         self.assertEqual(self.values(topic), list(range(1000)))
@@ -101,7 +101,7 @@ class ClientTest(unittest.TestCase):
     def test_callbacks_send(self) -> None:
         """Also when there is no room for more records."""
         topic = self.topic()
-        with mock.patch("oncelog._producer.producer._MAX_PENDING_RECORDS", 10), Client(self.server.url) as log:
+        with mock.patch("oncelog._producer.buffer._MAX_PENDING_RECORDS", 10), Client(self.server.url) as log:
             for n in range(100):
                 log.send(topic, n).add_done_callback(lambda _: log.send(topic, "stored"))
         self.assertEqual(self.values(topic).count("stored"), 100)
@@ -120,7 +120,7 @@ class ClientTest(unittest.TestCase):
         """If the program goes on after Ctrl-C, its records are all stored."""
         topic = self.topic()
         with Client(self.server.url) as log:
-            submit = log._parts.producer._sender_threads.submit
+            submit = log._parts.producer._sender.threads.submit
 
             def interrupted(*work: Any) -> None:
                 submit(*work)
@@ -128,7 +128,7 @@ class ClientTest(unittest.TestCase):
 
             for _ in range(50):
                 log.flush()
-                with mock.patch.object(log._parts.producer._sender_threads, "submit", interrupted), contextlib.suppress(KeyboardInterrupt):
+                with mock.patch.object(log._parts.producer._sender.threads, "submit", interrupted), contextlib.suppress(KeyboardInterrupt):
                     log.send(topic, "tick")
                 for _ in range(10):
                     log.send(topic, "tock")
@@ -279,7 +279,7 @@ class ClientTest(unittest.TestCase):
         self.assertEqual(self.values(topic), [0, 1, 2])
 
     # `send` raises only if the topic lookup ends within this wait, and the default is too short for a busy machine.
-    @mock.patch("oncelog._producer.producer._LOOKUP_WAIT", 600)
+    @mock.patch("oncelog._producer.router._LOOKUP_WAIT", 600)
     def test_failure_is_reported(self) -> None:
         with Client(self.server.url) as log, self.assertRaises(oncelog.Error) as raised:
             log.send("nowhere", 1)

@@ -73,7 +73,7 @@ class DeadlineTest(Case):
             outage.began.clear()
             times = [time.monotonic() + seconds_left, math.inf]
             deadlines = mock.patch.object(log._server, "deadline", side_effect=times)
-            with deadlines, mock.patch("oncelog._producer.batches._MAX_IDLE", -1):  # each batch needs a new id
+            with deadlines, mock.patch("oncelog._producer.producer_id._MAX_IDLE", -1):  # each batch needs a new id
                 log.send(topic, value).result()
             self.assertTrue(outage.began.is_set(), f"{value}: no id was requested")
 

@@ -54,8 +54,8 @@ class FlightTest(Case):
     def setUp(self):
         super().setUp()
         for name, value in {
-            "_producer.producer._MAX_BATCH": BATCH,
-            "_producer.producer._LOOKUP_WAIT": 0,
+            "_producer.partition_queue._MAX_BATCH": BATCH,
+            "_producer.router._LOOKUP_WAIT": 0,
             "_server.pause": lambda seconds, _: time.sleep(seconds / 50),
         }.items():
             patch = mock.patch(f"oncelog.{name}", value)

@@ -63,7 +63,10 @@ class GeventTest(Program):
 
     def test_patched_after_the_client_was_made(self):
         """As with gunicorn's --preload. An idle sender must not block the other greenlets."""
-        before = "log = Client(url); log.append(topic, 0); import oncelog._runtime.threads; oncelog._runtime.threads._IDLE_TIME = 600"
+        before = """
+            from oncelog._runtime import threads
+            log = Client(url); log.append(topic, 0); threads._IDLE_TIME = 600
+        """
         after = "for n in 1, 2: log.send(topic, n).result()"
         self.run_program(topic := self.topic(), HEAD, before, PATCH, after)
         self.assertEqual(self.values(topic), [0, 1, 2])
@@ -141,8 +144,8 @@ class ChildrenTest(Program):
 
     def test_send_waits_where_no_handler_can_be_installed(self):
         code = """
-            import oncelog._producer.producer
-            oncelog._producer.producer.GRACE = 600
+            import oncelog._producer.flush
+            oncelog._producer.flush.GRACE = 600
             def child():
                 thread = threading.Thread(target=Client(url, **DISTANT).send, args=(topic, 1))
                 thread.start(), thread.join(), os.kill(os.getpid(), signal.SIGTERM)
@@ -155,8 +158,8 @@ class ChildrenTest(Program):
 
     def test_send_that_has_waited_in_vain_says_so(self):
         code = """
-            import oncelog._producer.producer
-            oncelog._producer.producer.GRACE = 0.1
+            import oncelog._producer.flush
+            oncelog._producer.flush.GRACE = 0.1
             def child():
                 log = Client(url, event_hooks={"request": [lambda _: time.sleep(600)]})
                 thread = threading.Thread(target=log.send, args=(topic, 1))
@@ -292,10 +295,10 @@ class InterruptTest(Program):
     def test_one_ctrl_c_ends_the_wait_for_a_server_that_is_down(self):
         """The program says when it has begun to wait for its last records."""
         head = """
-            import oncelog._producer.producer
+            from oncelog._producer.partition_sender import Sender
             signal.signal(signal.SIGINT, signal.default_int_handler)
-            drain, hang = oncelog._producer.producer.Producer.drain, {"event_hooks": {"request": [lambda _: time.sleep(600)]}}
-            oncelog._producer.producer.Producer.drain = lambda *args: (print("waiting"), drain(*args))[1]
+            drain, hang = Sender.drain, {"event_hooks": {"request": [lambda _: time.sleep(600)]}}
+            Sender.drain = lambda *args: (print("waiting"), drain(*args))[1]
         """
         in_asyncio = """
             async def main():

@@ -19,7 +19,7 @@ import httpx
 from test_calls import Case
 
 from oncelog import Client, Error
-from oncelog._producer.batches import NEEDS_NEW_ID
+from oncelog._producer.producer_id import NEEDS_NEW_ID
 from oncelog._record import partition_of
 
 BROKERS = os.environ.get("ONCELOG_TEST_KAFKA")
@@ -326,7 +326,8 @@ class IdPoolTest(Case):
 
         topic, log = self.topic(), self.gateway(take_time, give_up_after=give_up_after)
         pool, start = log._parts.writer._id_pool, time.monotonic()
-        with mock.patch("oncelog._producer.id_pool.time", monotonic=lambda: start + elapsed), ThreadPoolExecutor(6) as threads:
+        clock = mock.patch("oncelog._producer.id_pool.time", monotonic=lambda: start + elapsed)
+        with clock, ThreadPoolExecutor(6) as threads:
             acks = threads.map(lambda _: log.append(topic, "same"), range(6))
             wait_until(lambda: self.appends and len(waiting()) == 5)
             wait_until(lambda: not faults and (pool._paused_until or not id_faults))

@@ -88,6 +88,17 @@ class LifetimeTest(Case):
         self.run_program(topic, "atexit.register(lambda: __import__('oncelog').Client(url).send(topic, 1))")
         self.assertEqual(self.values(topic), [1])
 
+    def test_client_is_dropped_before_its_record_is_stored(self):
+        code = """
+            import gc
+            from oncelog import Client
+            slow = lambda request: request.url.path.endswith("/batches") and time.sleep(1)
+            Client(url, event_hooks={"request": [slow]}).send(topic, 1)
+            gc.collect()
+        """
+        self.run_program(topic := self.topic(), code)
+        self.assertEqual(self.values(topic), [1])
+
     def test_daemon_that_sends_does_not_hold_up_the_end(self):
         topic = self.topic()
         daemon = """
@@ -109,7 +120,7 @@ class LifetimeTest(Case):
         cancelled = """
             async def main():
                 asyncio.create_task(log.send(topic, "x" * 200))
-                while not log._client._parts.producer._pending:
+                while not log._client._parts.producer._buffer._pending:
                     await asyncio.sleep(0)
             log._client._server.http.event_hooks["request"] = [lambda _: time.sleep(0.5)]
             asyncio.run(main())

@@ -117,14 +117,14 @@ class SnapshotTest(Case):
     def restore_twice(self, log, values):
         """Sends each value from the state that the client has now, as copies of a snapshot would."""
         topic = self.topic()
-        log.send(topic, "start").result(), log._producer.drain()
-        queue, batches = log._producer._queues[topic][0], log._producer._batch_sender
+        log.send(topic, "start").result(), log._producer._sender.drain()
+        queue, batches = log._producer._router._queues[topic][0], log._producer._batch_sender
         identity, place, clocks = queue.producer_id, queue.position, dict(vars(queue.producer_id))
         for value in values:
             queue.producer_id, batches._producer_id, queue.position = identity, identity, place
             vars(identity).update(clocks)
             yield
-            log.send(topic, value).result(), log._producer.drain()
+            log.send(topic, value).result(), log._producer._sender.drain()
         self.assertEqual(self.values(topic), ["start", *values])
 
     def test_equal_records_after_a_jump_of_the_clock(self):
@@ -138,10 +138,10 @@ class SnapshotTest(Case):
 
     def test_copy_that_one_partition_reveals_counts_for_all(self):
         topic, log = self.topic(partitions=2), self.log
-        log.send(topic, "start", partition=0), log.send(topic, "start", partition=1), log._producer.drain()
-        queues = log._producer._queues[topic].values()
+        log.send(topic, "start", partition=0), log.send(topic, "start", partition=1), log._producer._sender.drain()
+        queues = log._producer._router._queues[topic].values()
         places = [queue.position for queue in queues]
-        log.send(topic, "other", partition=0), log.send(topic, "visit", partition=1), log._producer.drain()
+        log.send(topic, "other", partition=0), log.send(topic, "visit", partition=1), log._producer._sender.drain()
         for queue, place in zip(queues, places, strict=True):  # from here on, the client is a copy
             queue.position = place
         acks = [log.send(topic, "visit", partition=partition).result() for partition in (0, 1)]

@@ -15,7 +15,8 @@ class StreamTest(Case):
     flags = ("--stream-prefix", "chat.", "--auto-create-topics", "12")
 
     def assertForgotten(self, log):
-        self.assertEqual((log._producer._queues, log._producer._pending, log._topics._known), ({}, {}, {}))
+        producer = log._producer
+        self.assertEqual((producer._router._queues, producer._buffer._pending, log._topics._known), ({}, {}, {}))
 
     def test_close_flushes_and_forgets(self):
         topic = "chat." + self.name
@@ -35,7 +36,7 @@ class StreamTest(Case):
         log = self.client(self.server.url, event_hooks={"request": [hold]})
         topics = [f"chat.{self.name}{n}" for n in range(20)]
         answer.set(), log.send(topics[0], 0).result(), answer.clear()
-        with mock.patch("oncelog._producer.producer._LOOKUP_WAIT", 600):
+        with mock.patch("oncelog._producer.router._LOOKUP_WAIT", 600):
             sent = [log.send(topic, 0) for topic in topics[1:]]
         self.assertFalse(any(one.done() for one in sent))
         answer.set(), log.flush()
@@ -50,7 +51,7 @@ class StreamTest(Case):
         for log in (self.log, other, other):
             with self.assertCode("topic-closed"):
                 log.send(topic, "same"), log.flush()
-            log._producer.drain()
+            log._producer._sender.drain()
             self.assertForgotten(log)
         self.assertEqual(self.log.append(topic, "once", idempotency_key="a"), Ack(0, 2, True))
 

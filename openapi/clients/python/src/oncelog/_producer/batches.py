@@ -18,7 +18,7 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -33,73 +33,13 @@ from .._server import GAP, Error, Server, Stopped, backoff, blames_content, path
 from .._topics import Topics
 from .future import RecordFuture
 from .losses import count_kept_records, report_loss
+from .partition_queue import PartitionQueue
+from .producer_id import NEEDS_NEW_ID, RANDOM_ID, USED_BY_A_CLONE, ProducerId
 
 _PAUSE_AFTER_REFUSED_CLAIM = 60.0  # seconds
-
-_USED_BY_A_CLONE = ("sequence-reused", "sequence-overlap")
-# The server has forgotten the producer's numbers, or a copy of this program has used them.
-NEEDS_NEW_ID = (GAP, "unknown-producer-id", "producer-expired", "producer-fenced", *_USED_BY_A_CLONE)
-# A server that has lost its disk would otherwise count from 0 again, and give our id to another program.
-RANDOM_ID = {"Prefer": "random-id"}
 _MAX_IN_FLIGHT = 5  # batches of a partition; the server remembers the offsets of that many
 _MAX_BACKGROUND_REQUESTS = 256  # requests that are sent ahead of time, in all partitions together
 _MAX_EPOCHS = 1_000  # of one id; Kafka has room for few
-_MAX_IDLE = 300.0  # seconds
-_MAX_CLOCK_JUMP = 1.0  # seconds
-
-
-class ProducerId:
-    """A producer id with its epoch."""
-
-    def __init__(self, response: dict[str, Any]) -> None:
-        self.response = response
-        self.loss_reported = threading.Lock()  # never released, so that only one lane reports lost records
-        self._last_used, self._may_be_shared = (time.time(), time.monotonic()), False
-
-    def retire(self) -> None:
-        """Notes that a copy uses this id. In any other lane that kept it, an equal record could pass for a retry."""
-        self._may_be_shared = True
-
-    def may_be_shared(self) -> bool:
-        """Tells whether the program may have been restored from a snapshot since the last call.
-
-        All copies of a snapshot would number their batches alike, and the server would take equal records for retries.
-        Only the clocks show a restore: the time of day jumps, or both have moved far. The answer "duplicate" proves
-        nothing, because a proxy that repeats a request gets it too.
-        """
-        before, self._last_used = self._last_used, (time.time(), time.monotonic())
-        wall_clock_elapsed, idle = self._last_used[0] - before[0], self._last_used[1] - before[1]
-        if idle > _MAX_IDLE or abs(wall_clock_elapsed - idle) > _MAX_CLOCK_JUMP:
-            self._may_be_shared = True
-        return self._may_be_shared
-
-
-@dataclass(eq=False)
-class PartitionQueue:
-    """The records that are waiting for one partition."""
-
-    topic: str
-    partition: int
-    max_bytes: int  # of a batch
-    in_kafka: bool = False  # the server is a gateway
-    waiting: deque[RecordFuture] = field(default_factory=deque)
-    # Of a worker: after Ctrl-C there may be two. The lambda finds the Lock that gevent has put there meanwhile.
-    send_lock: threading.Lock = field(default_factory=lambda: threading.Lock())
-    producer_id: ProducerId | None = None
-    epoch: int = 0  # of the producer in this partition
-    position: Place = Place()  # of the producer
-    failure: Error | None = None  # a named producer stores nothing more here after it
-    closed: bool = False  # its topic has refused the last batch for that reason
-    last_batch_failed: bool = False
-    id_request_failed: bool = False  # and the lane has had no id since then
-
-    def advance(self, records: int, response: dict[str, Any]) -> list[Ack]:
-        """Moves past a batch that the server has acknowledged. Returns the acknowledgement of each record."""
-        self.closed = self.last_batch_failed = self.id_request_failed = False
-        first, duplicate = response["baseOffset"], response["duplicate"]
-        offsets = [None] * records if first is None else range(first, first + records)
-        self.position = Place(self.position.next_seq + records, offsets[-1])
-        return [Ack(self.partition, offset, duplicate) for offset in offsets]
 
 
 class CombinedFailure(NamedTuple):
@@ -153,7 +93,7 @@ class BatchSender:
         self._claims_paused_until = 0.0
         self._refusal_reported = threading.Lock()  # never released, so that only one thread warns
         self._requests = ThreadPool("oncelog-batch", _MAX_BACKGROUND_REQUESTS)
-        self.has_dropped_queues = False  # a lane or a topic has gone, so the places from the claim may be out of date
+        self._has_dropped_queues = False  # a lane or a topic has gone, so the places from the claim may be out of date
 
     def store(
         self,
@@ -193,7 +133,7 @@ class BatchSender:
         metadata, producer_id = self._topics.known(queue.topic), self._producer_id
         if not metadata or metadata.closed or not metadata.exists:  # a combined request creates no topic
             return False
-        if not producer_id or self._must_replace(producer_id) or (self._name and self.has_dropped_queues):
+        if not producer_id or self._must_replace(producer_id) or (self._name and self._has_dropped_queues):
             return False
 
         queue.producer_id, queue.epoch = producer_id, producer_id.response["epoch"]
@@ -281,7 +221,7 @@ class BatchSender:
                 _InflightBatch(part, is_half=True) for part in (oldest.batch[half:], oldest.batch[:half])
             )
             return
-        if error.code in _USED_BY_A_CLONE and queue.producer_id:
+        if error.code in USED_BY_A_CLONE and queue.producer_id:
             queue.producer_id.retire()
         later_records: list[RecordFuture] = []
         if any(map(_InflightBatch.was_sent, pipeline)) and not _leaves_a_gap(error):
@@ -300,13 +240,13 @@ class BatchSender:
         yield oldest.batch, error
         if later_records:
             shared = copy.copy(error)
-            shared.outcome = "not-applied" if refused and error.code not in _USED_BY_A_CLONE else "unknown"
+            shared.outcome = "not-applied" if refused and error.code not in USED_BY_A_CLONE else "unknown"
             yield later_records, shared
 
     def _outcome_of(self, queue: PartitionQueue, oldest: _InflightBatch, error: Error) -> str:
         if oldest.arrived_out_of_order and error.retryable and error.code != GAP:
             return "unknown"  # a proxy may have repeated that attempt after the predecessor
-        if oldest.is_half and error.code in _USED_BY_A_CLONE:
+        if oldest.is_half and error.code in USED_BY_A_CLONE:
             return "unknown"  # a late request with the whole batch may have got through after all
         if error.code == "producer-expired" and _has_expired_before_oldest(queue, error):
             return "not-applied"  # no earlier attempt has stored it, and the server accepts no more in this epoch
@@ -331,9 +271,13 @@ class BatchSender:
     def place(self, topic: str, partition: int, deadline: float) -> Place:
         """Returns where the named producer is in a partition for which it has no lane."""
         producer_id = self.claimed(deadline)
-        if self.has_dropped_queues:
+        if self._has_dropped_queues:
             producer_id = self._server.call("GET", path("producers", str(self._name)), "pid", deadline)
         return _position_in(producer_id, topic, partition)
+
+    def note_dropped_queue(self) -> None:
+        """Notes that a queue or a topic is gone, so that the positions in the claim's response may be out of date."""
+        self._has_dropped_queues = True
 
     def await_claim(self) -> None:
         """Waits for a request for the producer id, if one is in flight."""
@@ -477,7 +421,7 @@ def _warn_of_loss(queue: PartitionQueue, refusal: Error) -> None:
 def _leaves_a_gap(error: Error) -> bool:
     """Tells whether the numbers of a failed batch stay unused for good, so that no batch behind it can be stored."""
     is_final = not error.retryable or error.code == GAP
-    return is_final and error.outcome == "not-applied" and error.code not in _USED_BY_A_CLONE
+    return is_final and error.outcome == "not-applied" and error.code not in USED_BY_A_CLONE
 
 
 def detached_error(raised: Exception) -> Error:

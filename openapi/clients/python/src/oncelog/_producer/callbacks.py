@@ -13,7 +13,11 @@ from contextlib import contextmanager
 from typing import Protocol
 
 from .._record import Ack
+from .._runtime.thread_vars import ThreadVar
 from .._server import Error
+
+#: True in a thread that sends batches. Such a thread also runs their callbacks, so it must not wait for records.
+is_sender_thread = ThreadVar("oncelog_is_sender_thread", default=False)
 
 
 class _CertainTimeoutError(RuntimeError, FutureTimeoutError):

@@ -14,7 +14,7 @@ from itertools import islice
 from numbers import Integral
 
 from .._server import Server
-from .batches import BatchSender, PartitionQueue, detached_error
+from .batches import BatchSender, detached_error
 from .combiner_request import (
     MAX_BATCHES,
     MAX_COMBINED_BYTES,
@@ -25,6 +25,7 @@ from .combiner_request import (
     results_of_failed_request,
 )
 from .combiner_route import AppendsRoute
+from .partition_queue import PartitionQueue
 
 _MIN_BUSY_QUEUES = 8
 # Seconds for which combining goes on with fewer busy lanes. A response frees all of its lanes at once, so the first
@@ -39,20 +40,11 @@ _DISCOVERY_FRACTION = 0.4  # the share of an exiting process's remaining time fo
 class Combiner:
     """Holds the lanes that wait for a combined request. It shares the producer's lock.
 
-    `batch_length` tells how many of a lane's waiting records go into its next batch. `busy` is the producer's set of
-    busy lanes, which includes those that wait here.
+    `busy` is the Sender's set of busy queues, which includes those that wait here.
     """
 
-    def __init__(
-        self,
-        server: Server,
-        batch_sender: BatchSender,
-        lock: threading.RLock,
-        batch_length: Callable[[PartitionQueue], int],
-        busy: Sized,
-    ) -> None:
-        self._server, self._batch_sender, self._lock, self._batch_length = server, batch_sender, lock, batch_length
-        self._busy = busy
+    def __init__(self, server: Server, batch_sender: BatchSender, lock: threading.RLock, busy: Sized) -> None:
+        self._server, self._batch_sender, self._lock, self._busy = server, batch_sender, lock, busy
         self._ready: dict[PartitionQueue, None] = {}  # oldest first
         self._has_collector = False  # a thread is about to take the ready lanes
         self._in_flight = 0  # requests
@@ -179,7 +171,7 @@ class Combiner:
         if not self._batch_sender.prepare_to_combine(queue):
             queue.send_lock.release()
             return None
-        return encode_batch(queue, list(islice(queue.waiting, self._batch_length(queue))))
+        return encode_batch(queue, list(islice(queue.waiting, queue.batch_length())))
 
     def _has_few_records(self, queue: PartitionQueue) -> bool:
         """Tells whether all waiting records fit into one small batch. A lane's own thread can have five in flight."""
@@ -188,4 +180,4 @@ class Combiner:
             size += len(future.record.json)
             if size > _MAX_BATCH_BYTES:
                 return False
-        return len(queue.waiting) <= 1 or self._batch_length(queue) == len(queue.waiting)
+        return len(queue.waiting) <= 1 or queue.batch_length() == len(queue.waiting)

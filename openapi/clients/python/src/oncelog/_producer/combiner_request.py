@@ -10,8 +10,9 @@ import json
 from typing import Any, NamedTuple
 
 from .._server import GAP, Error, Server
-from .batches import CombinedFailure, PartitionQueue
+from .batches import CombinedFailure
 from .future import RecordFuture
+from .partition_queue import PartitionQueue
 
 _BODY = b'{"appends":[%b]}'
 MAX_BATCHES = 256

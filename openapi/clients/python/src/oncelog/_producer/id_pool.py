@@ -26,7 +26,7 @@ from .._runtime.logs import deferring_reports, report
 from .._runtime.thread_vars import with_this_threads_context
 from .._runtime.threads import start_thread
 from .._server import Error, Server, Stopped
-from .batches import NEEDS_NEW_ID, RANDOM_ID, ProducerId
+from .producer_id import NEEDS_NEW_ID, RANDOM_ID, ProducerId
 
 _USUAL_SIZE = 8  # the pool grows beyond it only if calls would otherwise soon need keys
 _MAX_SIZE = 64

@@ -36,8 +36,9 @@ class Sender(Protocol):
 _senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # with the id of their process
 _hurried_until = -math.inf
 _sigterm = SigtermHandler(lambda: drain(last=True, timeout=GRACE))
-# An atexit function that imports this module is too late to register another.
-_too_late = threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
+#: Once this is True, no later drain will come, so `send` has to wait for its record itself. It is True from the start
+#: if an atexit function imports this module, because it is then too late to register another one.
+has_begun_last_drain = threading.current_thread() is threading.main_thread() and not threading.main_thread().is_alive()
 
 
 def drain_at_exit(sender: Sender) -> None:
@@ -61,11 +62,6 @@ def restore_sigterm_if_idle() -> None:
         _sigterm.remove_if(lambda: all(sender.is_idle() for sender in _own_senders()))
 
 
-def is_too_late() -> bool:
-    """Tells whether the last drain has begun. From then on, whoever sends a record has to wait for it."""
-    return _too_late
-
-
 def shorten_exit_wait() -> None:
     """Notes that the user has interrupted a wait for the last records, and should not have to do so again."""
     global _hurried_until
@@ -74,8 +70,8 @@ def shorten_exit_wait() -> None:
 
 def drain(last: bool, timeout: float = math.inf) -> None:
     """Waits for the records of this process. If it cannot wait for all, it logs how many are left."""
-    global _too_late
-    _too_late = _too_late or last
+    global has_begun_last_drain
+    has_begun_last_drain = has_begun_last_drain or last
     deadline = time.monotonic() + (_HURRIED_WAIT if time.monotonic() < _hurried_until else timeout)
     try:
         _drain_each(deadline)

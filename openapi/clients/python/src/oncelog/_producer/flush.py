@@ -1,0 +1,91 @@
+"""Waits for the records that have been sent so far, and raises their errors."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import wait
+
+from .._runtime.sigterm import GRACE
+from .._server import Error
+from .buffer import SendBuffer, report_records
+from .callbacks import Callbacks
+from .completion import Completer
+from .future import RecordFuture, awaiting
+from .resume import RecordSkipper
+from .stop import StopState
+
+
+class Flusher:
+    """Has no state of its own. It shares the producer's lock and its condition, `changed`."""
+
+    def __init__(
+        self,
+        lock: threading.RLock,
+        changed: threading.Condition,
+        skipper: RecordSkipper | None,
+        buffer: SendBuffer,
+        callbacks: Callbacks,
+        completer: Completer,
+        stop_state: StopState,
+    ) -> None:
+        self._lock, self._changed, self._skipper, self._buffer = lock, changed, skipper, buffer
+        self._callbacks, self._completer, self._stop_state = callbacks, completer, stop_state
+
+    def flush(self, topic: str | None = None) -> None:
+        """Waits until the records sent so far, or those of one topic, are on disk. Raises the first new error."""
+        futures = self._buffer.pending(topic)
+        with awaiting(futures):
+            self.wait_for(futures)
+
+        with self._lock:
+            errors = self._completer.take_errors_for_flush(topic)
+            errors += [future.ack_or_error for future in futures if isinstance(future.ack_or_error, Error)]
+        if errors:
+            raise errors[0]
+
+    def flush_to_close(self, topic: str) -> None:
+        """Like `flush`, but also raises an error that another caller has already got, such as the record's own task."""
+        try:
+            self.flush(topic)
+        except Error:
+            self._completer.take_error_for_close_topic(topic)  # so that a second call closes the topic
+            raise
+
+        if error := self._completer.take_error_for_close_topic(topic):
+            raise error
+        self.check_input_stored(topic)
+
+    def check_input_stored(self, topic: str | None = None) -> None:
+        """Raises unless a resuming producer has stored its whole input. An earlier `flush` does not clear the error."""
+        if not self._skipper:
+            return
+        if self._stop_state.failure:
+            raise self._stop_state.failure
+        self._skipper.check_complete(topic)
+
+    def wait_for(self, futures: list[RecordFuture]) -> None:
+        """Waits until the records have results. It does not raise their errors."""
+        if self._callbacks.is_running():
+            return self._callbacks.wait_for_all(futures)
+
+        with self._lock:
+            for future in futures:
+                while not future.ack_or_error:
+                    self._changed.wait()
+
+        # A future that the program has used becomes done a little later, outside the lock.
+        wait(initialized := [future for future in futures if future.is_initialized])
+        for future in initialized:
+            self._buffer.remove(future)
+
+    def wait_without_sigterm_handler(self, future: RecordFuture, topic: str) -> None:
+        """Waits a while for a record, and logs it if that was not enough.
+
+        A child of multiprocessing normally does this when it gets SIGTERM. If it cannot install a handler for that
+        signal, `send` has to do it at once.
+        """
+        with self._lock:
+            self._changed.wait_for(lambda: future.ack_or_error, GRACE)
+        if not future.ack_or_error and not future.muted:
+            reason = "the server has not answered yet, and the record is lost if this process is terminated now"
+            report_records(topic, 1, "perhaps not stored", reason)
