@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,6 +38,7 @@ func TestFormsWithABatchAreRefused(t *testing.T) {
 		"with a trailing comma":      multipartForm(filePart(`{"records":[{"value":1},]}`)),
 		"in NDJSON":                  multipartForm(filePart(recordLines)),
 		"in the binary format":       multipartForm(filePart(exampleBinaryBatch())),
+		"after many fields":          multipartForm(append(slices.Repeat([]string{fieldPart("tag", "a")}, 20), filePart(intactBatch))...),
 		"after a long field":         multipartForm(fieldPart("note", strings.Repeat("x", 2*sniffBytes)), filePart(intactBatch)),
 		"with the headers from .NET": multipartForm("Content-Type: text/plain\r\nContent-Disposition: form-data; name=f; filename=a\r\n\r\n" + recordLines),
 	} {
