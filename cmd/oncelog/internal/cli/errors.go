@@ -13,11 +13,12 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-// FormatError formats an error as one line for the user, with a hint if a flag could solve the problem.
+// FormatError formats an error as one line for the user, with a hint if a flag could solve the problem. It hides
+// the passwords of URLs, which an error can quote from the command line.
 func FormatError(err error) string {
 	// errors.Join separates errors with newlines, which become semicolons here. An indented line continues the
 	// previous line, so it is joined with a space.
-	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(errorMessageWithHint(err))
+	return strings.NewReplacer("\n  ", " ", "\n", "; ").Replace(HidePasswords(errorMessageWithHint(err)))
 }
 
 // errorMessageWithHint rewords an error from the client library for command-line users, and suggests the flag
