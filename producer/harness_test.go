@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -283,6 +284,8 @@ func TestMain(m *testing.M) {
 	// rapid's own default is 100. A flag on the command line overrides this value.
 	testrun.Default("rapid.checks", testrun.Size(5, 15))
 	testrun.Overlap()
+	// The warnings of all tests would bury the message of one that fails. A test reads its own with logtest.Capture.
+	slog.SetDefault(slog.New(slog.DiscardHandler))
 	goleak.VerifyTestMain(m)
 }
 
