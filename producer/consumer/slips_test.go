@@ -2,7 +2,7 @@ package consumer_test
 
 import (
 	"context"
-	"strings"
+	"errors"
 	"testing"
 	"time"
 
@@ -71,7 +71,7 @@ func TestWorkersWithOneMemberAreToldOfEachOther(t *testing.T) {
 			}
 		}
 		for _, w := range replicas {
-			if err := w.stop(); err == nil || !strings.Contains(err.Error(), "canceled") {
+			if err := w.stop(); !errors.Is(err, context.Canceled) {
 				t.Errorf("a worker has ended with %v, want it to run until it is canceled", err)
 			}
 		}
