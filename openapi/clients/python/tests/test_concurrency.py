@@ -130,7 +130,7 @@ class PromptTest(Case):
 
     def setUp(self):
         super().setUp()
-        for module in ("_serial", "_concurrent"):
+        for module in ("_worker.serial", "_worker.pool"):
             patch = mock.patch.multiple(f"oncelog.{module}", KEEP_TIME=50, BUSY_AFTER=50)
             patch.start()
             self.addCleanup(patch.stop)

@@ -4,13 +4,13 @@ import re
 import subprocess
 import sys
 import unittest
-from pathlib import Path
 
 from faults import Server
+from test_calls import CHECKOUT
 
 from oncelog import Client
 
-PAGE = Path(__file__).resolve().parents[4] / "docs/workers.md"
+PAGE = CHECKOUT / "docs/workers.md"
 
 
 class WorkersGuideTest(unittest.TestCase):
