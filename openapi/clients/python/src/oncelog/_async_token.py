@@ -37,7 +37,7 @@ class TokenOnLoop:
         deadline = time.monotonic() + _TIMEOUT
         token = asyncio.run_coroutine_threadsafe(_in_time(result), loop)
         while loop.is_running() and not token.done():
-            if time.monotonic() > deadline:  # a loop that is blocked cannot notice the timeout itself
+            if time.monotonic() > deadline:  # a blocked loop cannot notice the timeout itself
                 raise _timeout_error()
             wait([token], _LOOP_CHECK_INTERVAL)
 
@@ -58,7 +58,7 @@ async def _in_time(result: Awaitable[object]) -> object:
 
     if not finished:
         raise _timeout_error()
-    if call.cancelled():  # a CancelledError is no Exception, and would end the thread that sends the records
+    if call.cancelled():  # a CancelledError is not an Exception, and would end the thread that sends records
         raise RuntimeError("it was cancelled, or has awaited a task that was")
     return call.result()
 

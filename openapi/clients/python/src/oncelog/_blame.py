@@ -6,7 +6,7 @@ from ._server import Error
 
 
 class InputRejected(Error):
-    """A resuming producer has stopped because of its whole input. The error keeps that code instead of "stopped"."""
+    """A resuming producer has stopped because its input was rejected. The error keeps its code instead of "stopped"."""
 
 
 class ClientClosed(RuntimeError):

@@ -13,9 +13,9 @@ from ._tokens import TokenSource, unquote
 from ._transport.connections import KEEPALIVE, Connections
 from ._transport.proxies import proxy_for
 
-# Each reader that follows a topic keeps a connection waiting. With a limit, enough of them would hold up all writes.
-# httpcore counts busy connections against the limit on idle ones (encode/httpcore#1000), so with many readers it would
-# never reuse a connection. Idle connections are therefore limited only by age.
+# Each reader that follows a topic keeps a connection waiting. With a limit on connections, enough readers would block
+# all writes. httpcore also counts busy connections against its limit on idle ones (encode/httpcore#1000), so with many
+# readers it would never reuse a connection. Idle connections are therefore limited only by their age.
 _CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None, keepalive_expiry=KEEPALIVE)
 
 
@@ -41,7 +41,7 @@ def _connect(url: str, token: TokenSource, options: dict[str, Any]) -> httpx.Cli
     options = {**defaults, **options}
     has_own_routing = options.get("transport") or (options.get("proxy") and options.get("mounts"))
     if not has_own_routing:
-        # Given a transport, httpx leaves the proxy variables alone.
+        # httpx ignores the proxy variables when it is given a transport, so we read them ourselves.
         proxy = options.pop("proxy", None) or (proxy_for(base) if options.get("trust_env", True) else None)
         options["transport"] = _transport(proxy, options)
     http = httpx.Client(base_url=base.copy_with(userinfo=b""), **options)

@@ -1,4 +1,4 @@
-"""What a server can do. For what older ones lack, see docs/upgrade.md#with-older-servers."""
+"""The server's capabilities and limits. For what older servers lack, see docs/upgrade.md#with-older-servers."""
 
 from __future__ import annotations
 

@@ -17,10 +17,10 @@ _MIN_WAIT, _MAX_WAIT = 0.1, 60.0  # seconds between a waiting thread's checks of
 
 
 class RequestLock:
-    """The holder makes the request. If it gives up, a thread with a later deadline takes over.
+    """The thread that holds the lock makes the request. If it gives up, a thread with a later deadline takes over.
 
-    A thread that is past its deadline takes the holder's failed attempt for its own. Otherwise it would wait for the
-    retries and timeouts of all threads before it.
+    A waiting thread that is past its deadline raises the error of the holder's last attempt. Otherwise it would wait
+    for the retries and timeouts of all threads before it.
     """
 
     def __init__(self) -> None:
@@ -45,7 +45,8 @@ class RequestLock:
         try:
             response = send()
         except Error as error:
-            # The holder may be able to handle a final refusal, so each thread has to get that for itself.
+            # Only retryable errors are shared. The holder may be able to handle a final refusal, so each thread has to
+            # get that from its own request.
             self._last_failure = copy.copy(error) if error.retryable else None
             raise
 
@@ -53,7 +54,7 @@ class RequestLock:
         return response
 
     def _raise_if_overdue(self, deadline: float, earlier: Error | None) -> None:
-        """A failure from before the thread began to wait does not count, because the server may have recovered."""
+        """Raises the holder's error after the deadline. It ignores `earlier`, since the server may have recovered."""
         failure = self._last_failure
         if failure and failure is not earlier and time.monotonic() >= deadline:
             raise copy.copy(failure)

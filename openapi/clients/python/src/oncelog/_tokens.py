@@ -102,12 +102,12 @@ def read_token(token: Token | None) -> str:
     if isinstance(token, bytes):
         utf16 = token.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))  # as PowerShell writes it
         token = token.decode("utf-16" if utf16 else "utf-8", "replace")
-    # The second is the byte order mark as open() decodes it on Windows.
+    # Both prefixes are a byte order mark. The second is how open() decodes it on Windows.
     text = (token or "").removeprefix("\ufeff").removeprefix("\xef\xbb\xbf").strip()
     if "\0" in text:
         raise ValueError("the token seems to be from a UTF-16 file; pass the file's Path instead of its text")
     text = _unwrap(text)
-    if not re.fullmatch(r"[!-~]*", text):  # httpx would put it into its error
+    if not re.fullmatch(r"[!-~]*", text):  # httpx would refuse such a header, and show the token in its error
         advice = "if you pass a .env file, the file must set only one token"
         raise ValueError(f"the token contains a space, a line break or a character that is not ASCII; {advice}")
     if _LOOKS_COPIED.match(text):  # a proxy's token may really look like that
@@ -122,7 +122,7 @@ def _unwrap(text: str) -> str:
     found = _ENV_LINE.fullmatch(lines[0]) if len(lines) == 1 else None
     if found:
         return found[2]
-    return text if unquote(text) else ""  # "" is a variable that is not set
+    return text if unquote(text) else ""  # a pair of empty quotes comes from a variable that is not set
 
 
 def unquote(text: str) -> str:

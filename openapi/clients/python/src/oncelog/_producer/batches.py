@@ -1,11 +1,12 @@
-"""Numbers the batches of each partition, and sends each until its outcome is known.
+"""Gives the batches of each partition their sequence numbers, and retries each until its outcome is known.
 
-Up to five batches of a partition are in flight. The server stores a batch only after its predecessor, and recognises
-it by its numbers when it comes again. The rules here are:
+Up to five batches of a partition are in flight, and together they form its pipeline. The server stores a batch only
+after its predecessor, and recognises a retry by its producer id, epoch and sequence number. The rules are:
 
-- Only the oldest batch is retried. The others get one attempt ahead of time, and the rest once they are the oldest.
-- A batch that has been sent gets new numbers only if it is certain that it can never be stored under the old ones.
-- After a failure the partition goes on under a higher epoch, so the server refuses requests that arrive late.
+- Only the oldest batch is retried. Each later one gets a single attempt in the background, and is retried once it has
+  become the oldest.
+- A batch that has been sent gets a new id, epoch or sequence only if it can never be stored under the old ones.
+- After a failure, the partition continues under a higher epoch, so that the server refuses requests that arrive late.
 """
 
 from __future__ import annotations
@@ -37,28 +38,28 @@ from .partition_queue import PartitionQueue
 from .producer_id import NEEDS_NEW_ID, RANDOM_ID, USED_BY_A_CLONE, ProducerId
 
 _PAUSE_AFTER_REFUSED_CLAIM = 60.0  # seconds
-_MAX_IN_FLIGHT = 5  # batches of a partition; the server remembers the offsets of that many
-_MAX_BACKGROUND_REQUESTS = 256  # requests that are sent ahead of time, in all partitions together
-_MAX_EPOCHS = 1_000  # of one id; Kafka has room for few
+_MAX_IN_FLIGHT = 5  # batches of one partition; the server remembers the offsets of that many
+_MAX_BACKGROUND_REQUESTS = 256  # for all partitions together
+_MAX_EPOCHS = 1_000  # epochs of one id, because Kafka stores an epoch in only 16 bits
 
 
 class CombinedFailure(NamedTuple):
-    """What the failure of a request with the batches of many lanes means for one of them."""
+    """What the failure of a combined request means for one of its batches."""
 
-    error: Error  # with the outcome of this batch
-    ends_attempt: bool  # otherwise the error may be about another batch, and this one is sent alone at once
+    error: Error  # its `outcome` is that of this batch
+    ends_attempt: bool  # if False, the error may be about another batch, so this one is sent alone at once
 
 
 @dataclass(eq=False)
 class _InflightBatch:
-    """A batch without an outcome. Its numbers follow from the lane's place and the flights before it."""
+    """A batch in a pipeline. Its sequence follows from the queue's position and the batches before it."""
 
     batch: list[RecordFuture]
-    background_attempt: Future[Any] | None = None  # the attempt that was made in another thread
-    arrived_out_of_order: bool = False  # that attempt has arrived before its predecessor, and was refused
+    background_attempt: Future[Any] | None = None  # an attempt whose result has not been looked at yet
+    arrived_out_of_order: bool = False  # the server refused that attempt, because it came before its predecessor
     id_changes: int = 0  # how often it has been refused, and sent again under another producer id
-    is_half: bool = False  # of a batch that was refused
-    combined_error: Error | None = None  # of a combined request, if that does not count as an attempt
+    is_half: bool = False  # it is one half of a batch that was refused
+    combined_error: Error | None = None  # the error of a combined request that does not count as an attempt
 
     @staticmethod
     def after(failure: CombinedFailure, batch: list[RecordFuture]) -> _InflightBatch:
@@ -79,21 +80,21 @@ class _InflightBatch:
         return bool(self.background_attempt and self.background_attempt.done() and self.background_attempt.exception())
 
 
-BatchResults = Iterator[tuple[list[RecordFuture], list[Ack] | Error]]  #: what has become of each batch, in order
+BatchResults = Iterator[tuple[list[RecordFuture], list[Ack] | Error]]  #: each batch with its result, in order
 
 
 class BatchSender:
-    """Holds the producer id of a process."""
+    """Sends and retries the batches of all partitions, and owns the producer id that they share."""
 
     def __init__(self, server: Server, topics: Topics, name: str | None) -> None:
         self._server, self._topics, self._name = server, topics, name
         self._producer_id: ProducerId | None = None
         self._claiming = RequestLock()
-        self._claim_attempt: Future[ProducerId] | None = None  # the latest one that was made for transactions
+        self._claim_attempt: Future[ProducerId] | None = None  # the latest attempt of `claim_name`
         self._claims_paused_until = 0.0
         self._refusal_reported = threading.Lock()  # never released, so that only one thread warns
         self._requests = ThreadPool("oncelog-batch", _MAX_BACKGROUND_REQUESTS)
-        self._has_dropped_queues = False  # a lane or a topic has gone, so the places from the claim may be out of date
+        self._has_dropped_queues = False  # see `note_dropped_queue`
 
     def store(
         self,
@@ -111,7 +112,7 @@ class BatchSender:
             try:
                 if self._ensure_producer_id(queue, pipeline):
                     self._fill_pipeline(queue, pipeline, next_full)
-                # No batch can be stored without the oldest, so that one is tried for as long as the newest may wait.
+                # No later batch can be stored without the oldest, so the oldest is retried until the newest's deadline.
                 deadline = pipeline[-1].batch[-1].deadline
                 attempt = partial(self._attempt, queue, pipeline[0])
                 response = self._server.retry(attempt, deadline, upload=True, earlier=pipeline[0].combined_error)
@@ -124,7 +125,10 @@ class BatchSender:
             yield from self._after_failure(queue, pipeline, error)
 
     def prepare_to_combine(self, queue: PartitionQueue) -> bool:
-        """Numbers a lane for a combined request. Returns False if that takes a request, or a refusal is likely."""
+        """Gives a queue a producer id and a position, so that its next batch can go into a combined request.
+
+        Returns False if that would need a request, or if the server would probably refuse the batch.
+        """
         if queue.failure or queue.last_batch_failed:
             return False
         if queue.producer_id:
@@ -141,7 +145,7 @@ class BatchSender:
         return True
 
     def _ensure_producer_id(self, queue: PartitionQueue, pipeline: deque[_InflightBatch]) -> bool:
-        """Gives the lane a producer id if it needs one. Returns False if its flights have to end under the old one."""
+        """Gives the queue a producer id if it needs one. Returns False if its batches must end under the old id."""
         if queue.failure:
             raise stopped(queue.failure)
         if queue.producer_id and not self._must_replace(queue.producer_id):
@@ -150,10 +154,9 @@ class BatchSender:
             return False
 
         deadline = self._deadline_for_id(queue, pipeline[-1].batch[-1])
-        queue.producer_id, queue.id_request_failed = None, True  # until it has succeeded
-        if self._topics.get(
-            queue.topic, deadline
-        ).closed:  # the server could take the numbers of a new lane for a retry
+        queue.producer_id, queue.id_request_failed = None, True  # reset below if the requests succeed
+        # In a closed topic, the server could mistake the batches of a new queue for retries of earlier ones.
+        if self._topics.get(queue.topic, deadline).closed:
             raise Error("topic-closed", f"the topic {queue.topic} is closed", "not-applied", status=409)
         queue.producer_id = self._claim(deadline)
         queue.epoch = queue.producer_id.response["epoch"]
@@ -162,9 +165,11 @@ class BatchSender:
         return True
 
     def _deadline_for_id(self, queue: PartitionQueue, newest: RecordFuture) -> float:
-        """Records can use up their time without an outage, behind other batches or while the program is paused.
+        """Returns the deadline for requesting a producer id.
 
-        The request then gets a new deadline, or one lost response would fail them all. That happens once in an outage.
+        Records can reach their deadline without any outage, while they wait behind other batches or the program is
+        paused. The request then gets a new deadline, because otherwise one lost response would fail them all. It gets
+        only one such extension in an outage.
         """
         may_have_waited = queue.position.next_seq > 0 or newest.deadline < time.monotonic()
         return self._server.deadline() if may_have_waited and not queue.id_request_failed else newest.deadline
@@ -172,6 +177,7 @@ class BatchSender:
     def _fill_pipeline(
         self, queue: PartitionQueue, pipeline: deque[_InflightBatch], next_full: Callable[[], list[RecordFuture]]
     ) -> None:
+        """Adds full batches to the pipeline, and starts a background attempt for each batch that has none."""
         while self._may_extend_pipeline(pipeline) and (batch := next_full()):
             pipeline.append(_InflightBatch(batch))
             sequence = queue.position.next_seq
@@ -182,12 +188,16 @@ class BatchSender:
                 sequence += len(inflight.batch)
 
     def _may_extend_pipeline(self, pipeline: deque[_InflightBatch]) -> bool:
-        """If a flight has to be sent again, the server would refuse all that follow it. A thin line gains nothing."""
+        """Tells whether another batch should be sent before the earlier ones are acknowledged.
+
+        After a failed batch, the server would refuse all later ones. On a slow link, more batches would gain nothing.
+        """
         if len(pipeline) >= _MAX_IN_FLIGHT or any(map(_InflightBatch.has_failed, pipeline)):
             return False
         return self._server.uplink.can_spare(pipeline[-1].size())
 
     def _attempt(self, queue: PartitionQueue, oldest: _InflightBatch) -> Any:
+        """Makes one attempt at the oldest batch. If it has had a background attempt, that one counts instead."""
         background_attempt, oldest.background_attempt = oldest.background_attempt, None
         try:
             return (
@@ -212,11 +222,12 @@ class BatchSender:
         return self._server.queue_post(url, "nextSeq", body, bookmark=batch[-1].record.bookmark)
 
     def _after_failure(self, queue: PartitionQueue, pipeline: deque[_InflightBatch], error: Error) -> BatchResults:
-        """Splits, renumbers or fails the oldest flight, and decides what that means for the others."""
+        """Splits the oldest batch, retries it under a new id, or fails it. The later batches may fail with it."""
         oldest, queue.last_batch_failed = pipeline.popleft(), True
         error.outcome = self._outcome_of(queue, oldest, error)
         refused, queue.closed = error.outcome == "not-applied", error.code == "topic-closed"
-        if refused and blames_content(error) and (half := len(oldest.batch) // 2):  # only a bad record is to fail
+        # The batch is halved until the record that the server objects to is alone, so that only that one fails.
+        if refused and blames_content(error) and (half := len(oldest.batch) // 2):
             pipeline.extendleft(
                 _InflightBatch(part, is_half=True) for part in (oldest.batch[half:], oldest.batch[:half])
             )
@@ -230,7 +241,7 @@ class BatchSender:
         for inflight in pipeline:
             inflight.background_attempt, inflight.is_half = None, False
         if self._name:
-            queue.failure = queue.failure or error  # later records must not get its sequence
+            queue.failure = queue.failure or error  # later records must not take this batch's sequence numbers
         else:
             _warn_of_loss(queue, error)
             self._reset_sequence(queue, error)
@@ -244,6 +255,7 @@ class BatchSender:
             yield later_records, shared
 
     def _outcome_of(self, queue: PartitionQueue, oldest: _InflightBatch, error: Error) -> str:
+        """Returns a failed batch's outcome. Its earlier attempts can make that differ from the error's own."""
         if oldest.arrived_out_of_order and error.retryable and error.code != GAP:
             return "unknown"  # a proxy may have repeated that attempt after the predecessor
         if oldest.is_half and error.code in USED_BY_A_CLONE:
@@ -251,11 +263,11 @@ class BatchSender:
         if error.code == "producer-expired" and _has_expired_before_oldest(queue, error):
             return "not-applied"  # no earlier attempt has stored it, and the server accepts no more in this epoch
         if error.outcome == "unknown" and error.problem.get("status") == 413 and self._is_oldest_missing(queue):
-            return "not-applied"  # or one lost request would make all records behind an oversized one fail
+            return "not-applied"  # otherwise one lost request would fail all records after an oversized one
         return error.outcome
 
     def _is_oldest_missing(self, queue: PartitionQueue) -> bool:
-        """Asks the server whether the lane's numbers still end before its oldest flight. In doubt, returns False."""
+        """Asks the server whether the producer's records end before the oldest batch. In doubt, it returns False."""
         if not queue.producer_id:
             return True
         url = path("topics", queue.topic, "partitions", queue.partition, "producers", queue.producer_id.response["pid"])
@@ -269,7 +281,7 @@ class BatchSender:
         return (stored["epoch"], stored["lastSeq"]) < (queue.epoch, queue.position.next_seq)
 
     def place(self, topic: str, partition: int, deadline: float) -> Place:
-        """Returns where the named producer is in a partition for which it has no lane."""
+        """Returns the named producer's position in a partition for which it has no queue."""
         producer_id = self.claimed(deadline)
         if self._has_dropped_queues:
             producer_id = self._server.call("GET", path("producers", str(self._name)), "pid", deadline)
@@ -299,7 +311,7 @@ class BatchSender:
             self._server.retry(self._attempt_claim, deadline, stop)
         except Error as error:
             if not _is_claim_refused(error):
-                error.outcome = "not-applied"  # whatever has become of the claim, the transaction was not sent
+                error.outcome = "not-applied"  # the transaction was not sent, whether or not the claim has arrived
                 raise
 
             self._claims_paused_until = time.monotonic() + _PAUSE_AFTER_REFUSED_CLAIM
@@ -307,9 +319,12 @@ class BatchSender:
                 report_refused_claim(error)
 
     def _attempt_claim(self) -> None:
-        """Concurrent transactions share an attempt, or each would wait for the timeouts of all those before it.
+        """Makes one attempt to claim the name, or joins the attempt that is in flight.
 
-        It runs in the background, because a signal handler that flushes would wait forever if its thread held the lock.
+        Concurrent transactions share an attempt, or each would wait for the timeouts of all those before it.
+
+        The attempt runs in another thread. If it held the lock in the caller's thread, a signal handler that flushes
+        would wait for that lock forever.
         """
         attempt = self._claim_attempt
         if not attempt or attempt.done():
@@ -338,13 +353,15 @@ class BatchSender:
         return self._claiming.run(reserve, math.inf)
 
     def _claim(self, deadline: float) -> ProducerId:
+        """Returns the shared producer id. If there is no usable one, it requests one, or claims the name."""
+
         def claim_if_needed() -> ProducerId:
-            producer_id = self._producer_id  # another worker may remove it meanwhile
+            producer_id = self._producer_id  # read once, because another thread may reset it
             if not producer_id or self._must_replace(producer_id):
                 method, url = ("PUT", path("producers", self._name)) if self._name else ("POST", "/producers")
                 send = partial(self._server.attempt, method, url, "pid", headers=RANDOM_ID)
                 response = self._server.retry(partial(self._claiming.attempt, send), deadline)
-                if self._name:  # first, because `claim_name` looks at the producer without the lock
+                if self._name:  # the fence is set first, because `claim_name` reads `_producer_id` without the lock
                     self._server.fence = NameFence(response["pid"], response["epoch"])
                 producer_id = self._producer_id = ProducerId(response)
             return producer_id
@@ -355,7 +372,10 @@ class BatchSender:
         return not self._name and producer_id.may_be_shared()
 
     def _reset_sequence(self, queue: PartitionQueue, error: Error) -> None:
-        """Starts again at 0. A higher epoch keeps a record that was given up from being stored after later ones."""
+        """Restarts a queue at sequence 0, under a higher epoch or a new id.
+
+        The higher epoch keeps a record that has failed from being stored after later ones.
+        """
         if error.code in (*NEEDS_NEW_ID, "forbidden") or queue.epoch >= _MAX_EPOCHS:
             if self._producer_id is queue.producer_id:
                 self._producer_id = None
@@ -372,14 +392,14 @@ def _position_in(producer_id: dict[str, Any], topic: str, partition: int) -> Pla
 
 
 def _was_stored_before_expiry(error: Error, epoch: int, last_sequence: int) -> bool:
-    """When the server lets a producer expire, it remembers how far the producer had come."""
+    """Tells whether a batch was stored before its producer expired. The error has the producer's last sequence."""
     stored = error.problem.get("lastSeq")
     is_ours = error.code == "producer-expired" and error.problem.get("lastEpoch") == epoch
     return is_ours and stored is not None and stored >= last_sequence
 
 
 def _has_expired_before_oldest(queue: PartitionQueue, error: Error) -> bool:
-    """Tells whether an expired producer's numbers end before the lane's oldest flight. The server may not know."""
+    """Tells whether an expired producer's records are known to end before the queue's oldest batch."""
     epoch, stored = error.problem.get("lastEpoch"), error.problem.get("lastSeq")
     return epoch is not None and stored is not None and (epoch, stored) < (queue.epoch, queue.position.next_seq)
 
@@ -387,7 +407,8 @@ def _has_expired_before_oldest(queue: PartitionQueue, error: Error) -> bool:
 def _back_off_before_new_id(inflight: _InflightBatch, refusal: Error) -> bool:
     """Backs off before a refused batch gets another producer id. Returns False if it has no time left for that.
 
-    One new id may not be enough: the lane takes the one that other lanes use, which a rollback may have lost too.
+    One new id may not be enough. The queue takes the id that the other queues use, and a rollback of the server may
+    have lost that one too.
     """
     if not inflight.id_changes:
         return True
@@ -403,7 +424,7 @@ def _back_off_before_new_id(inflight: _InflightBatch, refusal: Error) -> bool:
 
 
 def _is_claim_refused(error: Error) -> bool:
-    """Tells a refusal of the claim from an outage or a wrong token, which would fail the transaction too."""
+    """Distinguishes a refused claim from an outage or a wrong token, which would fail the transaction too."""
     is_lasting = not error.retryable or error.code == "rate-limited"
     return is_lasting and error.problem.get("status") not in (None, 401)
 
@@ -419,13 +440,13 @@ def _warn_of_loss(queue: PartitionQueue, refusal: Error) -> None:
 
 
 def _leaves_a_gap(error: Error) -> bool:
-    """Tells whether the numbers of a failed batch stay unused for good, so that no batch behind it can be stored."""
+    """Tells whether a failed batch will never be stored, in which case no later batch can be stored either."""
     is_final = not error.retryable or error.code == GAP
     return is_final and error.outcome == "not-applied" and error.code not in USED_BY_A_CLONE
 
 
 def detached_error(raised: Exception) -> Error:
-    """Returns the error for a future. It has no traceback and no cause, which would keep the whole batch in memory."""
+    """Returns an Error without a traceback or a cause. In a future, those would keep the whole batch in memory."""
     return copy.copy(raised) if isinstance(raised, Error) else Error("internal", repr(raised), "unknown")
 
 

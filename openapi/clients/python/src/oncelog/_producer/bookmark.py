@@ -1,4 +1,4 @@
-"""The text that a resuming producer has the server store with each batch: a version, the routing and a checksum.
+"""The bookmark that a resuming producer stores with each batch. It has a version, the routing and a checksum.
 
     json1 hash=4 crc=1a2b3c4d         keys are hashed over 4 partitions
     json1 partition=2 crc=1a2b3c4d    all records go to partition 2
@@ -17,7 +17,7 @@ _FORMAT = re.compile(r"(json1|go1) (?:hash=([1-9]\d{0,8})|partition=(\d{1,9}))(?
 
 
 class Routing(NamedTuple):
-    """Where the records go that have no explicit partition."""
+    """Says how records without an explicit partition are assigned to partitions."""
 
     hash_over: int = 1  # the number of partitions over which keys are hashed
     default_partition: int = 0  # for records without a key, and for all if `hash_over` is 1
@@ -25,7 +25,7 @@ class Routing(NamedTuple):
 
 class Bookmark(NamedTuple):
     routing: Routing
-    checksum: int | None  # None if it has none that this client can compute
+    checksum: int | None  # None if the bookmark has no checksum of the kind that this client computes
 
 
 def add_to_checksum(checksum: int, record_json: bytes) -> int:
@@ -43,7 +43,7 @@ def format_bookmark(routing: Routing, checksum: int) -> bytes:
 
 
 def parse_bookmark(text: str) -> Bookmark | None:
-    """Returns None for a text that does not tell the routing, such as a program's own bookmark."""
+    """Returns None for a text in another format, such as a program's own bookmark."""
     if not (match := _FORMAT.fullmatch(text)):
         return None
 

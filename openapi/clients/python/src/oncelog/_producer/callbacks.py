@@ -1,7 +1,7 @@
 """Lets a future's callback wait for other records, and raises an error where that would deadlock.
 
-A callback runs in the thread that sends its lane's batches, so the lane stores nothing until the callback returns.
-Other lanes go on, unless their own callbacks wait.
+A callback runs in the thread that sends its queue's batches, so that queue stores nothing until the callback returns.
+Other queues continue, unless their own callbacks wait.
 """
 
 from __future__ import annotations
@@ -21,29 +21,31 @@ is_sender_thread = ThreadVar("oncelog_is_sender_thread", default=False)
 
 
 class _CertainTimeoutError(RuntimeError, FutureTimeoutError):
-    """A wait with a timeout can only end in that timeout. A callback that handles timeouts must catch this too."""
+    """Raised at once for a wait that is certain to time out. A callback that catches timeouts catches this too."""
 
 
 class PendingRecord(Protocol):
-    """A record that `send` has taken."""
+    """The fields of a RecordFuture that this module needs."""
 
     queue: Hashable
     ack_or_error: Ack | Error | None
 
 
 class Callbacks:
-    """The callbacks of one producer that are running. `changed` is notified when a record gets a lane or a verdict."""
+    """Tracks the running callbacks of one producer. `changed` is notified when a record gets a queue or a result."""
 
     def __init__(self, lock: threading.RLock, changed: threading.Condition) -> None:
         self._lock, self._changed = lock, changed
         self._blocked_queues: dict[
             int, tuple[Hashable, ...]
-        ] = {}  # lanes, by thread; several if Python can start no threads
-        self._awaited: dict[Hashable, PendingRecord] = {}  # what the callback of a lane waits for, without a timeout
+            # By thread, the queues whose callbacks it is running. It can be several if Python can start no more threads.
+        ] = {}
+        # By queue, the record for which its callback is waiting without a timeout.
+        self._awaited: dict[Hashable, PendingRecord] = {}
 
     @contextmanager
     def running(self, queue: Hashable) -> Iterator[None]:
-        """Notes that this thread runs callbacks of a lane during the block."""
+        """Notes that this thread runs the callbacks of a queue during the block."""
         thread = threading.get_ident()
         outer = self._blocked_queues.get(thread, ())
         try:
@@ -60,7 +62,7 @@ class Callbacks:
         return threading.get_ident() in self._blocked_queues
 
     def wait_for_all(self, records: Sequence[PendingRecord]) -> None:
-        """Like `wait`, but raises before it waits for any record if one of them is already held up."""
+        """Waits for all records. If any of them would deadlock already, it raises before it begins to wait."""
         with self._lock:
             for record in records:
                 self._raise_if_deadlocked(record, RuntimeError)
@@ -68,12 +70,12 @@ class Callbacks:
                 self.wait(record, None)
 
     def wait(self, record: PendingRecord, timeout: float | None) -> bool:
-        """Waits inside a callback for a record's verdict. Returns False after the timeout."""
+        """Waits inside a callback for a record's result. Returns False after the timeout."""
         if record.ack_or_error or (timeout is not None and timeout <= 0):
             return bool(record.ack_or_error)
 
         def is_complete() -> bool:
-            # Check each time, because the lookup of its topic moves the record to another lane.
+            # The check is repeated, because the lookup of its topic moves the record to another queue.
             self._raise_if_deadlocked(record, RuntimeError if timeout is None else _CertainTimeoutError)
             return bool(record.ack_or_error)
 
@@ -88,7 +90,11 @@ class Callbacks:
                     self._awaited.pop(queue, None)
 
     def _raise_if_deadlocked(self, record: PendingRecord | None, error_type: type[RuntimeError]) -> None:
-        """Follows the waits from a record to its lane's callback, to the record that this one awaits, and so on."""
+        """Raises if the record depends on a queue that this thread is blocking.
+
+        It follows the chain from the record to its queue, to the record for which that queue's callback waits, and so
+        on.
+        """
         blocked, visited = self._blocked_queues[threading.get_ident()], set[Hashable]()
         while record and not record.ack_or_error and record.queue not in visited:
             if record.queue in blocked:

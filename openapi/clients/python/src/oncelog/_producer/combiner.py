@@ -1,7 +1,8 @@
 """Decides which batches share a request, and when it is sent.
 
-Normally each busy lane has a thread, and sends its own requests. With many partitions, that is soon one request and one
-thread for each record. Lanes then wait here instead, and one thread collects their batches.
+Normally each busy queue has a thread, which sends its own requests. With many partitions, that soon means one request
+and one thread for each record. The queues then wait here instead, and one thread, the collector, puts their batches
+into a combined request.
 """
 
 from __future__ import annotations
@@ -28,17 +29,19 @@ from .combiner_route import AppendsRoute
 from .partition_queue import PartitionQueue
 
 _MIN_BUSY_QUEUES = 8
-# Seconds for which combining goes on with fewer busy lanes. A response frees all of its lanes at once, so the first
-# records of each following round would otherwise be sent alone.
+# Seconds for which combining continues after the number of busy queues has dropped. A response makes all of its queues
+# idle at once, so the first records after each response would otherwise be sent alone.
 _BUSY_MEMORY = 0.1
 _MAX_BATCH_BYTES = 16 << 10  # a larger batch is worth a request of its own
-_MAX_WAIT = 0.005  # seconds for which a batch waits for the response to other partitions
-_DISCOVERY_QUEUES = 4  # lanes that keep sending alone while the client finds out whether it can combine
-_DISCOVERY_FRACTION = 0.4  # the share of an exiting process's remaining time for which the other lanes may be held back
+_MAX_WAIT = 0.005  # the most seconds for which a batch waits for the previous combined request
+# Discovery is the time in which the client finds out whether it can use `POST /appends`. Meanwhile, this many queues
+# send alone, and the others are held back.
+_DISCOVERY_QUEUES = 4
+_DISCOVERY_FRACTION = 0.4  # the part of an exiting process's remaining time for which queues may be held back
 
 
 class Combiner:
-    """Holds the lanes that wait for a combined request. It shares the producer's lock.
+    """Holds the queues that wait for a combined request. It shares the producer's lock.
 
     `busy` is the Sender's set of busy queues, which includes those that wait here.
     """
@@ -46,7 +49,7 @@ class Combiner:
     def __init__(self, server: Server, batch_sender: BatchSender, lock: threading.RLock, busy: Sized) -> None:
         self._server, self._batch_sender, self._lock, self._busy = server, batch_sender, lock, busy
         self._ready: dict[PartitionQueue, None] = {}  # oldest first
-        self._has_collector = False  # a thread is about to take the ready lanes
+        self._has_collector = False  # a thread is about to take the ready queues
         self._in_flight = 0  # requests
         self._response_arrived = threading.Condition(lock)
         self._collect_by = self._busy_until = -math.inf
@@ -58,27 +61,27 @@ class Combiner:
             self._busy_until = time.monotonic() + _BUSY_MEMORY
 
     def note_time_left(self, seconds: float) -> None:
-        """Notes that the process ends soon, as after SIGTERM, so lanes must keep enough time to send alone."""
+        """Notes that the process ends soon, as after SIGTERM. Held-back queues must keep enough time to send alone."""
         self._hold_back_until = min(self._hold_back_until, time.monotonic() + _DISCOVERY_FRACTION * seconds)
 
     def offer(self, queue: PartitionQueue, start_collector: Callable[[], object]) -> bool:
-        """Takes a lane that has nothing in flight, or returns False if it needs its own thread. Call it under the lock.
+        """Accepts a queue with nothing in flight, or returns False if it needs its own thread. Call it under the lock.
 
-        `start_collector` must have `collect` called in the background.
+        `start_collector` must start a thread that calls `collect`.
         """
         if time.monotonic() >= self._busy_until or self._route.is_ruled_out() or not self._has_few_records(queue):
             return False
 
         if not self._has_collector:
             start_collector()
-            self._has_collector = True  # last, or Ctrl-C could leave all later lanes without a collector
+            self._has_collector = True  # set last, or Ctrl-C could leave all later queues without a collector
         self._ready[queue] = None
         return True
 
     def collect(self, start_collector: Callable[[], object]) -> tuple[list[CombinedBatch], list[PartitionQueue]]:
-        """Returns the items for `post`, if any, and the lanes that need their own threads.
+        """Returns the batches for `post`, if any, and the queues that need their own threads.
 
-        The caller holds the turn of each item's lane, and must release it.
+        Afterwards the caller holds the `send_lock` of each returned batch's queue, and must release it.
         """
         self._pace_during_discovery()
 
@@ -87,7 +90,8 @@ class Combiner:
             batches, alone = self._take_ready()
             if batches:
                 self._in_flight += 1
-                self._collect_by = time.monotonic() + (0 if self._ready else _MAX_WAIT)  # the rest has waited already
+                # Queues that did not fit into this request have waited already, so they are collected at once.
+                self._collect_by = time.monotonic() + (0 if self._ready else _MAX_WAIT)
 
             self._has_collector = bool(self._ready)
             if self._ready:
@@ -95,7 +99,7 @@ class Combiner:
         return batches, alone
 
     def post(self, batches: list[CombinedBatch]) -> list[CombinedResult]:
-        """Sends what `collect` has returned, and returns the result of each item."""
+        """Sends the batches that `collect` has returned, and returns the result of each."""
         error = None
         try:
             results = post_batches(self._server, batches)
@@ -118,14 +122,15 @@ class Combiner:
             if not self._waits_for_discovery():
                 return
 
-        self._batch_sender.await_claim()  # no lane can send without a producer id
+        self._batch_sender.await_claim()  # no queue can send without a producer id
         time.sleep(_MAX_WAIT)
 
     def _count_queues_to_take(self) -> int:
-        """Holds most lanes back while the client is about to learn whether it can use the route.
+        """Returns how many of the ready queues may send now. During discovery, most are held back.
 
         Otherwise the first records would open a connection for each partition, and on a slow link the TLS handshakes
-        would time each other out. A few lanes go on, so that records are stored even if the probe gets no response.
+        would make each other time out. A few queues still send, so that records are stored even if the probe gets no
+        response.
         """
         if not self._waits_for_discovery():
             return MAX_BATCHES
@@ -160,8 +165,8 @@ class Combiner:
         return batches, alone
 
     def _prepare_batch(self, queue: PartitionQueue) -> CombinedBatch | None:
-        """Takes the lane's turn and encodes its next batch. Returns None, without the turn, if it must go alone."""
-        # Any other value that the program has passed is left to the partition's route, which accepts or explains it.
+        """Acquires the queue's `send_lock` and encodes its next batch. Returns None, unlocked, if it must go alone."""
+        # A partition that is not an integer goes to the partition's own route, which accepts it or explains the error.
         has_number = isinstance(queue.partition, Integral) and not isinstance(queue.partition, bool)
         if not (
             has_number and queue.waiting and self._has_few_records(queue) and queue.send_lock.acquire(blocking=False)
@@ -174,7 +179,7 @@ class Combiner:
         return encode_batch(queue, list(islice(queue.waiting, queue.batch_length())))
 
     def _has_few_records(self, queue: PartitionQueue) -> bool:
-        """Tells whether all waiting records fit into one small batch. A lane's own thread can have five in flight."""
+        """Tells whether all waiting records fit into one small batch. A backlog is better served by a pipeline."""
         size = 0
         for future in queue.waiting:
             size += len(future.record.json)

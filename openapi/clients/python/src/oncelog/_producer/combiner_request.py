@@ -1,4 +1,4 @@
-"""`POST /appends`, which carries the batches of many partitions in one request.
+"""Encodes `POST /appends`, which carries the batches of many partitions, and interprets its response.
 
 Such a combined request is only another way to make each batch's first attempt. The server commits the batches
 independently, and recognises each one when it is retried on its partition's own route.
@@ -16,13 +16,13 @@ from .partition_queue import PartitionQueue
 
 _BODY = b'{"appends":[%b]}'
 MAX_BATCHES = 256
-MAX_COMBINED_BYTES = (64 << 10) - len(_BODY)  #: of all items of a request, with a comma for each
+MAX_COMBINED_BYTES = (64 << 10) - len(_BODY)  #: of all batches of a request, with a comma for each
 
-CombinedResult = dict[str, Any] | CombinedFailure  #: the acknowledgement of an item, or its failure
+CombinedResult = dict[str, Any] | CombinedFailure  #: the acknowledgement of a batch, or its failure
 
 
 class CombinedBatch(NamedTuple):
-    """The next batch of a lane, as part of a combined request."""
+    """The next batch of a queue, as part of a combined request."""
 
     queue: PartitionQueue
     batch: list[RecordFuture]
@@ -37,13 +37,14 @@ def encode_batch(queue: PartitionQueue, batch: list[RecordFuture]) -> CombinedBa
         queue.epoch,
         queue.position.next_seq,
     )
-    bookmark = b',"bookmark":"%b"' % text if (text := batch[-1].record.bookmark) else b""  # which needs no escapes
+    # A bookmark has no characters that JSON would have to escape.
+    bookmark = b',"bookmark":"%b"' % text if (text := batch[-1].record.bookmark) else b""
     records = b",".join([future.record.json for future in batch])
     return CombinedBatch(queue, batch, b'{%b,%b%b,"records":[%b]}' % (target, numbers, bookmark, records))
 
 
 def post_batches(server: Server, batches: list[CombinedBatch]) -> list[CombinedResult]:
-    """Makes one attempt. Returns the acknowledgement of each item, or raises unless all are stored."""
+    """Makes one attempt. Returns the acknowledgement of each batch, or raises unless all are stored."""
     body = _BODY % b",".join([combined.json for combined in batches])
     responses = server.queue_post("/appends", "appends", body, prefer=b"partial-acks")()["appends"]
 
@@ -57,7 +58,7 @@ def post_batches(server: Server, batches: list[CombinedBatch]) -> list[CombinedR
 
 
 def _acknowledges(response: Any, combined: CombinedBatch) -> bool:
-    """A misconfigured proxy or cache can return a well-formed response that belongs to another request."""
+    """Checks that an acknowledgement fits the batch. A misconfigured cache can return another request's response."""
     if (
         not isinstance(response, dict)
         or "baseOffset" not in response
@@ -75,7 +76,7 @@ def _acknowledges(response: Any, combined: CombinedBatch) -> bool:
 
 
 def results_of_failed_request(error: Error, batches: list[CombinedBatch]) -> list[CombinedResult]:
-    """Returns each item's acknowledgement if the server has stored it all the same, and otherwise its failure."""
+    """Returns a result for each batch of a failed request. The server may have stored some, and lists those."""
     listed = error.problem.get("acks")
     acks = [ack for ack in listed if isinstance(ack, dict)] if isinstance(listed, list) else []
     by_partition = {f"{ack.get('topic')}/{ack.get('partition')}": ack for ack in acks}
@@ -88,8 +89,9 @@ def results_of_failed_request(error: Error, batches: list[CombinedBatch]) -> lis
 
 
 def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
-    """Returns what the failure of a request means for each item. Each gets its own error, because retries change it."""
-    # One item's 413 leaves the others stored. Once a proxy has replaced its body, it looks like the proxy's own 413.
+    """Returns what a request's failure means for each batch. Each gets its own error, because retries modify it."""
+    # The server can refuse one batch with 413 and store the others. If a proxy replaces the body of that response, it
+    # looks like the proxy's own 413, so a foreign response never proves that nothing was stored.
     stored_nothing = error.outcome == "not-applied" and error.code != "foreign-answer"
     problem = {name: value for name, value in error.problem.items() if name != "acks"}
     refused = _pointers(problem.pop("errors", None))
@@ -110,9 +112,10 @@ def _pointers(errors: Any) -> set[str]:
 
 
 def _applies_to_all(error: Error) -> bool:
-    """Tells whether each batch is to treat the error as its own.
+    """Tells whether the error counts as a failed attempt of every batch.
 
-    A final 5xx does not count. It may be about the route or about one damaged partition, and would fail healthy ones.
+    A 5xx that is not retryable does not count. It may concern the route or one damaged partition, and would make the
+    batches of healthy partitions fail.
     """
     status = error.problem.get("status")
     if status is None:

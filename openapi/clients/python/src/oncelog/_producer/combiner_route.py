@@ -1,8 +1,8 @@
 """Knows whether `POST /appends` can be used at the moment.
 
-A proxy may refuse the route although the server offers it. Its response does not prove that nothing was stored, so the
-batches could no longer be renumbered, as they must be after their topic was recreated. Records therefore take the route
-only after a probe, which is a request without any, has reached the server.
+A proxy may refuse the route although the server offers it. A proxy's response does not prove that nothing was stored.
+The refused batches could therefore never get a new producer id, which they need if their topic was created again. So
+records take the route only after a probe, which is a request without records, has reached the server.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ _FIRST_ACK_WAIT = _PROBE_WAIT = 2.0
 
 
 class AppendsRoute:
-    """Shares the producer's lock, under which its methods must be called."""
+    """The state of the route. It shares the producer's lock, under which its methods must be called."""
 
     def __init__(self, server: Server, lock: threading.RLock) -> None:
         self._server, self._lock = server, lock
-        self._is_reachable = False  # the server has answered a probe, and every request since
+        self._is_reachable = False  # the server has responded to a probe, and to every request since
         self._probing_since: float | None = None
         self._last_probe_failed = False
         self._first_needed_at: float | None = None
@@ -39,7 +39,7 @@ class AppendsRoute:
     def is_being_discovered(self) -> bool:
         """Tells whether the client's first acknowledgement, or the response to a probe, is expected at any moment."""
         if self._probing_since is not None:
-            # Behind a proxy that never answers, each new probe would slow the client down again.
+            # Behind a proxy that never responds, each new probe would slow the client down again.
             return not self._last_probe_failed and time.monotonic() < self._probing_since + _PROBE_WAIT
         if self._is_reachable or self.is_ruled_out():
             return False
@@ -58,7 +58,7 @@ class AppendsRoute:
         return self._is_reachable
 
     def note_result(self, error: Error | None) -> None:
-        """Takes the result of a combined request."""
+        """Notes the result of a combined request. After a failure, combining pauses."""
         if error:
             self._pause()
             if error.code == "foreign-answer" or "status" not in error.problem:

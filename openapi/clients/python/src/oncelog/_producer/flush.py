@@ -16,7 +16,7 @@ from .stop import StopState
 
 
 class Flusher:
-    """Has no state of its own. It shares the producer's lock and its condition, `changed`."""
+    """The waits of `flush`, `close` and `close_topic`. It shares the producer's lock and its condition, `changed`."""
 
     def __init__(
         self,

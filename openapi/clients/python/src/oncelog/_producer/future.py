@@ -1,4 +1,4 @@
-"""The future of a record that `send` has taken."""
+"""The future that `send` returns, and the functions that complete it."""
 
 from __future__ import annotations
 
@@ -14,39 +14,39 @@ from .._runtime.exit import restore_sigterm_if_idle
 from .._server import Error
 from .callbacks import Callbacks
 
-NO_CONTENT = Outgoing("", None, None, b"")  #: replaces a record that is settled, as the program may keep its future
+#: Replaces the content of a complete record, so that a future that the program keeps uses little memory.
+NO_CONTENT = Outgoing("", None, None, b"")
 
 
 class RecordFuture(Future[Ack]):
-    """A record on its way, and what has become of it.
+    """The future of a record that `send` has accepted.
 
-    Setting up a Future costs more than encoding a small record, and most programs never look at theirs. So that is
-    put off until a method of Future, or `wait` or `as_completed`, asks for one of its attributes.
+    Initializing a Future costs more than encoding a small record, and most programs never look at theirs. So the base
+    class is initialized only when one of its attributes is first used, as by `result`, `wait` or `as_completed`.
     """
 
     def __init__(
         self, record: Outgoing, deadline: float, lock: AbstractContextManager[Any], callbacks: Callbacks, muted: bool
     ) -> None:
         self.record, self.deadline, self._producer_lock, self._producer_callbacks = record, deadline, lock, callbacks
-        self.queue: Hashable = None  # in which it is queued
-        self.muted = muted  # its error must not be logged, or has been
-        self.ack_or_error: Ack | Error | None = None  # set under the producer's lock
-        self.is_initialized = False  # the Future is set up, so it has to be given the verdict
-        self.awaited = False  # its error would reach somebody, and so need not be logged
+        self.queue: Hashable = None  # the PartitionQueue that holds the record
+        self.muted = muted  # its error must not be logged, or has been logged already
+        self.ack_or_error: Ack | Error | None = None  # the result; it is set under the producer's lock
+        self.is_initialized = False  # the base class is initialized, so it has to be given the result too
+        self.awaited = False  # a caller is waiting for its error, so that need not be logged
         self.raised_by_send = False  # `send` itself raises its error, so `flush` need not
-        self.waiter: asyncio.Future[None] | None = None  # of the task that has sent it
+        self.waiter: asyncio.Future[None] | None = None  # what the task in `AsyncClient.send` waits for
 
     def initialize_future(self) -> None:
-        """Sets the Future up."""
+        """Initializes the base class, and gives it the result if there already is one."""
         with self._producer_lock:
             if not self.is_initialized:
                 future: Future[Ack] = Future()
                 future.set_running_or_notify_cancel()  # it cannot be cancelled
                 if self.ack_or_error:
                     set_future_result(future, self.ack_or_error)
-                vars(self).update(
-                    vars(future), is_initialized=True
-                )  # in one step, as other threads do not take the lock
+                # A single update, because other threads read these attributes without the lock.
+                vars(self).update(vars(future), is_initialized=True)
 
     def result(self, timeout: float | None = None) -> Ack:
         if isinstance(self.ack_or_error, Ack) and not self.is_initialized:
@@ -65,14 +65,15 @@ class RecordFuture(Future[Ack]):
             if not self._producer_callbacks.is_running():
                 return super().exception(timeout)
 
-            # A callback must not wait for the Future, which gets its verdict only after earlier callbacks of its batch.
+            # A callback must not wait on the base class, which gets its result only after the earlier callbacks of the
+            # batch have returned. This callback may be one of those, so it waits for `ack_or_error` instead.
             if not self._producer_callbacks.wait(self, timeout):
                 raise FutureTimeoutError
             return self.ack_or_error if isinstance(self.ack_or_error, Error) else None
 
 
 class _LazyAttribute:
-    """Stands in for an attribute of Future until the outcome has one of its own."""
+    """A descriptor for one attribute of Future. Its first use initializes the future, whose attribute then hides it."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -89,7 +90,7 @@ for _name in vars(Future()):
 
 
 def set_future_result(future: Future[Ack], result: Ack | Error | None) -> None:
-    with suppress(BaseException):  # of a callback, such as SystemExit: the next records need this thread
+    with suppress(BaseException):  # even a callback's SystemExit must not end the thread that sends records
         if isinstance(result, Ack):
             future.set_result(result)
         else:
@@ -97,7 +98,7 @@ def set_future_result(future: Future[Ack], result: Ack | Error | None) -> None:
 
 
 def wake_tasks(futures: list[RecordFuture]) -> None:
-    """Wakes each event loop once for a whole batch."""
+    """Wakes the tasks that wait for these records, with a single call into each event loop."""
     by_loop: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
     for future in futures:
         if waiter := future.waiter:
@@ -115,7 +116,7 @@ def _wake(waiters: list[asyncio.Future[None]]) -> None:
 
 @contextmanager
 def awaiting(futures: list[RecordFuture]) -> Iterator[None]:
-    """Marks records as awaited, unless the block's wait ends early, as by a timeout or Ctrl-C."""
+    """Marks records as awaited, so that their errors are not logged. A timeout or Ctrl-C in the block undoes that."""
     try:
         for future in futures:
             future.awaited = True

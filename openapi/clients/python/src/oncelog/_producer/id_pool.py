@@ -1,13 +1,15 @@
 """The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
 
-A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call borrows an id
-from a small pool, and sends its record with the id's next epoch and sequence 0. It depends on no earlier call. If it
-gives up and its request arrives late, the server either stores it or has already seen a higher epoch and refuses it.
+A random idempotency key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call
+reserves an id from a small pool, and sends its record with the id's next epoch and sequence 0. It thus depends on no
+earlier call. If the call gives up and its request arrives late, the server either stores the record, or has already
+seen a higher epoch and refuses it.
 
 The server tracks epochs for each partition. An id can therefore serve one call at a time in every partition.
 
-While calls wait for an id, the pool grows by one id at a time. A call that has waited for a second uses a random key
-if its partition has had no success in that time, if the pool can get no more ids, or if its deadline is near.
+While calls wait for an id, the pool grows by one id at a time. After waiting for a second, a call falls back to a
+random key if no append to its partition has succeeded in that time, if the pool can get no more ids, or if the call's
+deadline is near.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ from .producer_id import NEEDS_NEW_ID, RANDOM_ID, ProducerId
 _USUAL_SIZE = 8  # the pool grows beyond it only if calls would otherwise soon need keys
 _MAX_SIZE = 64
 _MAX_WAIT = 1.0  # seconds for which a call waits for an id while no append to its partition succeeds
-_MAX_WAIT_FRACTION = 0.9  # the share of its time limit for which a call may wait; the rest is for its own requests
+_MAX_WAIT_FRACTION = 0.9  # the part of its time limit for which a call may wait; the rest is for its own requests
 _MAX_EPOCH = 32_766  # Kafka stores an epoch in 16 bits
 _PAUSE_AFTER_REFUSAL = 60.0  # seconds before the client asks for an id again, unless the server names a time
 _PAUSE_AFTER_FAILURE = 0.25  # the same after any other failure
@@ -51,9 +53,12 @@ class _PooledId:
 
 @dataclass(eq=False)
 class _Call:
+    """One call of `append`."""
+
     began: float
     deadline: float
-    wakeup: threading.Condition  # not for `with`: Ctrl-C could leave it locked
+    # Take the pool's lock instead of using this in `with`, where Ctrl-C could leave it locked.
+    wakeup: threading.Condition
 
     def end_of_wait(self, last_success: float) -> float:
         """Returns when the call will use a random key, unless another append to its partition succeeds first."""
@@ -65,7 +70,7 @@ class _Call:
 class _Queue:
     """The calls that append to one partition."""
 
-    busy: dict[_Call, _PooledId] = field(default_factory=dict)  # the calls in flight, with the ids they have borrowed
+    busy: dict[_Call, _PooledId] = field(default_factory=dict)  # the calls in flight, with the ids they have reserved
     waiting: deque[_Call] = field(default_factory=deque)  # the other calls, oldest first
     last_success: float = -math.inf
     last_failure: float = -math.inf  # when a call last gave up on an unavailable server
@@ -85,7 +90,10 @@ def _is_brief_throttling(error: Error) -> bool:
 
 
 class IdPool:
-    """Belongs to one process. A forked process gets a new pool, or its records could pass for its parent's retries."""
+    """The ids of one process.
+
+    A forked process gets a new pool. Otherwise the server could mistake its records for its parent's retries.
+    """
 
     def __init__(self, server: Server, reserve_id_for_send: ReserveId) -> None:
         self._server, self._reserve_id_for_send = server, reserve_id_for_send
@@ -124,7 +132,7 @@ class IdPool:
                 raise
 
             with self._lock:
-                self._ids.clear()  # the other ids come from the same server, or are shared with the same copy
+                self._ids.clear()  # the other ids come from the same server, or are shared with the same clone
             if error.outcome != "not-applied":
                 raise
             return None
@@ -134,7 +142,7 @@ class IdPool:
 
     @contextmanager
     def _join(self, url: str, call: _Call) -> Iterator[_Queue]:
-        """Adds a call to the queue of its partition. At the end of the block, it leaves and returns its id."""
+        """Adds a call to the queue of its partition. At the end of the block, it removes the call and frees its id."""
         try:
             with self._lock:
                 queue = self._queues.setdefault(url, _Queue())
@@ -156,7 +164,7 @@ class IdPool:
             self._wake_first_calls()
 
     def _wake_first_calls(self) -> None:
-        """Wakes the calls that are next in line. Waking all would make the cost of a burst grow with its square."""
+        """Wakes the first call of each queue. Waking all of them would make the cost of a burst quadratic."""
         for queue in list(self._queues.values()):  # a signal handler may append meanwhile
             if queue.waiting:
                 queue.waiting[0].wakeup.notify()
@@ -166,7 +174,8 @@ class IdPool:
         while True:
             with self._lock:
                 now, is_first = time.monotonic(), queue.waiting[0] is call
-                # A pool that stays too small may never catch up, so each call would wait longer than the one before.
+                # If the pool cannot grow, it may never catch up, and each call would wait longer than the one before.
+                # So the wait is then short.
                 wait_until = call.began + _MAX_WAIT if self._cannot_grow else call.end_of_wait(queue.last_success)
                 if now > call.deadline and queue.last_failure > max(call.began, queue.last_success):
                     detail = f"no answer from {self._server.http.base_url} to the requests before this one"
@@ -208,7 +217,11 @@ class IdPool:
         return len(self._ids) < (_MAX_SIZE if is_falling_behind else _USUAL_SIZE)
 
     def _grow(self) -> None:
-        """Requests one id. `send` comes before the pool's second, because it cannot do without if a quota runs out."""
+        """Requests one id.
+
+        Before the pool gets its second id, `send` gets one. If a quota on ids runs out, `append` can fall back to
+        random keys, but `send` cannot.
+        """
         try:
             if self._ids and self._reserve_id_for_send(self._request_id):
                 return
@@ -216,7 +229,7 @@ class IdPool:
             producer_id = self._request_id()
             with self._lock:
                 self._ids.append(_PooledId(producer_id, producer_id.response["epoch"]))
-        except Exception as error:  # if it affects appends too, the waiting calls get it from their own requests
+        except Exception as error:  # if the cause affects appends too, the waiting calls get the error themselves
             self._pause_after(error)
         finally:
             with self._lock:

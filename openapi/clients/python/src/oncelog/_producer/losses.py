@@ -1,6 +1,6 @@
 """Notices that the server has lost acknowledged records, as it does when its disk is rolled back.
 
-A producer without a name then goes on under a new id, so without a warning the program would never find out.
+A producer without a name then continues under a new id, so without a warning the program would never find out.
 """
 
 from __future__ import annotations
@@ -32,5 +32,5 @@ def report_loss(topic: str, partition: int, records: int) -> None:
         "%s, partition %s: the server has lost acknowledged records (at least %d), or the topic was created again; "
         "they are not sent again, and other partitions may be affected too"
     )
-    with reporting("later"):  # also if the refused batch has only the client's own log lines
+    with reporting("later"):  # even if the refused batch is muted, because it has only the client's own log lines
         report(logging.WARNING, message, topic, partition, records)

@@ -31,14 +31,14 @@ _NEW_NAME_ADVICE = "a new producer name stores every record again, so use one on
 
 @dataclass(slots=True)
 class _ResumedPartition:
-    """How far the input has come in one partition."""
+    """The progress of this run's input in one partition, and what earlier runs have stored there."""
 
     stored: int = 0  # the number of records from earlier runs
-    bookmark: Bookmark | None = None  # of earlier runs, if this client can read it
-    epoch: int = -1  # of the last stored batch, which identifies the run that stored it
+    bookmark: Bookmark | None = None  # the last bookmark of earlier runs, if this client can read it
+    epoch: int = -1  # the epoch of the last stored batch, which identifies the run that stored it
     why_uncheckable: str | None = None
     seen: int = 0  # the number of records that this run has been given
-    checksum: int = 0  # of those records
+    checksum: int = 0  # the checksum of those records
 
 
 @dataclass
@@ -48,9 +48,8 @@ class _ResumedTopic:
     metadata: TopicMetadata
     routing: Routing
     partitions: dict[int, _ResumedPartition]
-    partition_with_unknown_routing: (
-        int | None
-    )  # a partition whose records show that earlier runs may have routed keys differently
+    # A partition whose records show that earlier runs may have routed keys differently.
+    partition_with_unknown_routing: int | None
     has_warned: bool = False
 
 
@@ -69,7 +68,7 @@ class RecordSkipper:
         self._has_warned_of_unreached = False
 
     def known(self, name: str) -> TopicMetadata | None:
-        """Returns the shape that a topic had at its first record, or None if it has had none."""
+        """Returns the metadata that a topic had at this run's first record for it, or None if there was no record."""
         topic = self._topics.get(name)
         return topic.metadata if topic else None
 
@@ -81,8 +80,8 @@ class RecordSkipper:
     def accept(self, record: Outgoing, metadata: TopicMetadata) -> Ack | Error | None:
         """Takes the next record of the input, after `load`. The caller holds the producer's lock.
 
-        For a new record, it sets the partition and the bookmark, and returns None. Any other record must not be sent,
-        and gets its verdict.
+        For a new record, it sets the partition and the bookmark, and returns None. Any other record must not be sent.
+        For that, it returns an acknowledgement if the record is stored already, or an error if the input is refused.
         """
         if self._mismatch:
             return self._mismatch
@@ -111,10 +110,10 @@ class RecordSkipper:
         return Ack(number, None, True)
 
     def explain(self, name: str, number: int, error: Error) -> Error:
-        """Adds the cure to the server's refusal of a batch, if the topic lacks a partition that its keys need.
+        """Adds advice to the server's refusal of a batch, if the topic lacks a partition that the routing needs.
 
-        That happens if somebody creates the topic with fewer partitions than the client expected the server to create.
-        Rerouting the keys would store records twice.
+        That happens if another program creates the topic, with fewer partitions than the server would have created
+        automatically. Routing the keys differently would store records twice.
         """
         topic = self._topics.get(name)
         if error.code != "unknown-partition" or not topic or not 0 <= number < topic.routing.hash_over:
@@ -141,10 +140,14 @@ class RecordSkipper:
     def _short_input(self, topic: str | None = None) -> Error | None:
         """Returns an error if the input has ended too early.
 
-        That is so if it was empty, if it stopped within a partition's stored records, which were therefore skipped
-        without a comparison, or if it had nothing new and only a part of what one earlier run has stored. Any other
-        partition that it has not reached is no error. Those records may come from one mistaken run under the same
-        name, which must not make the import fail forever.
+        That is the case in three situations:
+
+        - The input was empty.
+        - It ended within a partition's stored records, which were therefore skipped without a comparison.
+        - It had nothing new, and only a part of what one earlier run has stored.
+
+        Otherwise, a partition that the input has not reached is not an error. Its records may come from one mistaken
+        run under the same name, which must not make the import fail forever.
         """
         partitions = self._all_partitions(topic)
         reached = [partition for _, _, partition in partitions if partition.seen]
@@ -170,8 +173,8 @@ class RecordSkipper:
     def load(self) -> None:
         """Learns, once, what earlier runs have stored. Raises "unsupported" if the server cannot check the input.
 
-        Each request gets a new deadline. If a pause has used up the records' time, one lost response would otherwise
-        end the import. A backlog does not multiply the wait, because the producer stops after a failure.
+        Each request gets a new deadline. Otherwise one lost response would end an import that was paused until its
+        records' deadline. Waiting records do not each get such a deadline, because the producer stops after a failure.
         """
         # The claim comes first: it fences earlier runs, so their bookmarks no longer change.
         states = self._claim(self._server.deadline())["partitions"]
@@ -197,11 +200,11 @@ class RecordSkipper:
         atexit.register(self._warn_at_exit, process_id())
 
     def cancel_exit_warning(self) -> None:
-        """Call it when the program has been told how its import has ended."""
+        """Cancels `_warn_at_exit`. Call it once the program has been told how its import has ended."""
         atexit.unregister(self._warn_at_exit)
 
     def _warn_at_exit(self, process: tuple[int, int]) -> None:
-        """A program that never closes its client would otherwise skip all of a shorter, different input in silence."""
+        """Logs an input that was too short. A program that never calls `close` would otherwise not learn of it."""
         if process == process_id() and not self._mismatch and (error := self._short_input()):
             report(logging.ERROR, "the program has ended without close(), and %s", error)
 
@@ -221,13 +224,14 @@ class RecordSkipper:
         return list(response["items"])
 
     def _open_topic(self, name: str, metadata: TopicMetadata) -> _ResumedTopic:
-        """Fixes a topic's routing for the rest of the run. Raises if its records are to be checked, but cannot be."""
+        """Chooses a topic's routing for the rest of the run. Raises if its records must be checked, but cannot be."""
         partitions = self._partitions.setdefault(name, {})
         for number, partition in partitions.items():
             if self._checked and partition.why_uncheckable:
                 raise _uncheckable(f"{self._describe(name, number, partition)} {partition.why_uncheckable}")
 
-        # A bookmark with the default routing settles nothing here, because a run that had to assume it writes one too.
+        # Records without a bookmark outside partition 0 may have been routed by key. A bookmark with the default
+        # routing does not rule that out, because a run that had to assume the default writes such a bookmark too.
         routing = self._choose_routing(partitions, metadata)
         without_bookmark = (
             n for n, partition in partitions.items() if n and partition.stored and not partition.bookmark

@@ -1,4 +1,4 @@
-"""Warns of the writes that an event loop leaves behind when it ends, because nobody gets an error for them."""
+"""Warns if an event loop ends before its writes, because no caller gets an error for those."""
 
 from __future__ import annotations
 
@@ -16,13 +16,14 @@ _T = TypeVar("_T")
 #: True in the task of a worker's handler. Ending that task loses nothing, because its record is not committed.
 in_handler = ContextVar("oncelog_in_handler", default=False)
 
-_awaited: dict[Future[Any], object] = {}  # with the id of their process
+_awaited: dict[Future[Any], object] = {}  # the writes that tasks are waiting for, each with the id of its process
 
 
 class _Waiter(asyncio.Future[None]):
-    """Tells the end of `asyncio.run` from a cancellation by the program, which knows of the write that it gives up.
+    """A future that notices whether it was cancelled by the end of `asyncio.run`, or by the program.
 
-    `asyncio.run` cancels the remaining tasks after it has stopped the loop.
+    A program that cancels a write knows about it, and needs no warning. `asyncio.run` can be told apart because it
+    cancels the remaining tasks after it has stopped the loop.
     """
 
     has_outlived_loop = False
@@ -66,7 +67,7 @@ def _warn_if_unfinished(write: Future[Any]) -> None:
 
 
 def warn_of_abandoned_writes() -> None:
-    """A loop that was not started by `asyncio.run` can end without cancelling its tasks."""
+    """Runs at exit, because a loop that was not started by `asyncio.run` can end without cancelling its tasks."""
     for write, process in _awaited.copy().items():
         if process == process_id():
             _warn_if_unfinished(write)

@@ -1,4 +1,4 @@
-"""Keeps a program from ending while records that it has sent are still on their way."""
+"""Keeps a program from ending while records that it has sent are still pending."""
 
 from __future__ import annotations
 
@@ -17,23 +17,25 @@ from .logs import await_reports
 from .process import process_id
 from .sigterm import GRACE, SigtermHandler
 
-_HURRY_TIME = 30.0  # seconds after which a program that has gone on after Ctrl-C is no longer in a hurry
-_HURRIED_WAIT = 1.0  # seconds for which a program in a hurry waits for its records
-_LOG_WAIT = 2.0  # seconds for which it waits for a log handler
+_HURRY_TIME = 30.0  # seconds for which `shorten_exit_wait` has an effect, in case the program continues
+_HURRIED_WAIT = 1.0  # seconds for which the program then waits for its records
+_LOG_WAIT = 2.0  # seconds for which an exiting program waits for a log handler
 
 
 class Sender(Protocol):
+    """What this module needs of a producer."""
+
     def drain(self, deadline: float) -> bool:
-        """Waits until no record is on its way. Returns False if some still are at the deadline."""
+        """Waits until no record is pending. Returns False if some still are at the deadline."""
 
     def is_idle(self) -> bool:
-        """Tells whether no record is on its way."""
+        """Tells whether no record is pending."""
 
     def report_pending(self) -> None:
-        """Logs how many records are still on their way."""
+        """Logs how many records are still pending."""
 
 
-_senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # with the id of their process
+_senders: WeakKeyDictionary[Sender, object] = WeakKeyDictionary()  # each with the id of its process
 _hurried_until = -math.inf
 _sigterm = SigtermHandler(lambda: drain(last=True, timeout=GRACE))
 #: Once this is True, no later drain will come, so `send` has to wait for its record itself. It is True from the start
@@ -42,22 +44,23 @@ has_begun_last_drain = threading.current_thread() is threading.main_thread() and
 
 
 def drain_at_exit(sender: Sender) -> None:
-    """Call it at the first record. Before that, a child process may not know yet that it is one."""
+    """Registers a sender. Call it at the first record, because a child process may not know earlier that it is one."""
     _senders[sender] = process_id()
     if signals := sys.modules.get("celery.signals"):  # Celery ends its children with os._exit
         signals.worker_process_shutdown.connect(_before_os_exit, weak=False)
 
 
 def guard_against_sigterm() -> bool:
-    """Call it when a record is queued. If it returns False, the record is safe only once it is stored.
+    """Makes SIGTERM wait for the records of a child of multiprocessing. Call it when a record has been queued.
 
-    The end of `with multiprocessing.Pool()` terminates the children, and SIGTERM runs no function at their exit.
+    The end of `with multiprocessing.Pool()` terminates the children, and SIGTERM runs none of their exit functions. If
+    this returns False, no handler could be installed, so the caller has to wait for the record itself.
     """
     return not _is_child() or _sigterm.install()
 
 
 def restore_sigterm_if_idle() -> None:
-    """Call it when the program has waited for a record. If no other is on its way, SIGTERM acts as usual again."""
+    """Removes the handler of SIGTERM if no record is pending. Call it when the program has waited for a record."""
     if _sigterm.installed:
         _sigterm.remove_if(lambda: all(sender.is_idle() for sender in _own_senders()))
 
@@ -90,7 +93,7 @@ def _drain_each(deadline: float) -> None:
 
 
 def _own_senders() -> list[Sender]:
-    """Leaves out those that a fork has copied from the parent."""
+    """Returns the senders of this process, without those that a fork has copied from the parent."""
     senders = (reference() for reference in _senders.keyrefs())
     return [sender for sender in senders if sender and _senders[sender] == process_id()]
 
@@ -113,5 +116,5 @@ atexit.register(warn_of_abandoned_writes)  # runs after the drain, which may sti
 atexit.register(drain, last=True)
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_sigterm.reset_after_fork)
-with suppress(AttributeError, RuntimeError):  # it is private, and refuses once the main thread has ended
+with suppress(AttributeError, RuntimeError):  # this function is private, and raises once the main thread has ended
     threading._register_atexit(_after_main_thread)  # type: ignore[attr-defined]

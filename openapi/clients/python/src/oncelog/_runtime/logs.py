@@ -14,15 +14,15 @@ from .threads import ThreadPool
 
 logger = logging.getLogger("oncelog")
 
-#: True during the client's requests. httpx logs each one: a handler would turn that line into the next request, and
-#: the line has the URL, with any text that was searched for.
+#: True during the client's requests, whose lines in httpx's log are then suppressed. A handler that sends log lines
+#: would turn each line into the next request. The line also has the URL, with any text that was searched for.
 requesting = ThreadVar("oncelog_requesting", default=False)
 
 LogTiming = Literal["now", "later", "never"]
 
 _timing: ThreadVar[LogTiming] = ThreadVar("oncelog_manner", default="now")
 _later = ThreadPool("oncelog-log", 1)
-_warned: dict[tuple[str, ...], object] = {}  # by the arguments of `warn_once`
+_warned: dict[tuple[str, ...], object] = {}  # the lines that `warn_once` has logged
 
 # A logger's filter does not apply to its children, so each is listed. After `httpx2.alias_httpx()`, importing httpx
 # gives httpx2, which logs under its own names. hpack encodes the headers of HTTP/2.
@@ -33,10 +33,10 @@ for _name in ("httpx", "httpx2", "hpack.hpack", "hpack.table", *map(".".join, _C
 
 @contextmanager
 def reporting(timing: LogTiming) -> Iterator[None]:
-    """Says when `report` logs within the block.
+    """Sets when `report` logs within the block.
 
-    A thread that sends batches must log "later", in another thread: a handler may be waiting for those batches while
-    it holds its lock.
+    A thread that sends batches must log "later", which means in another thread. Otherwise it could deadlock with a log
+    handler that holds its own lock while it waits for those batches.
     """
     before = _timing.set(timing)
     try:
@@ -46,12 +46,16 @@ def reporting(timing: LogTiming) -> Iterator[None]:
 
 
 def deferring_reports() -> AbstractContextManager[None]:
-    """Logs "later" within a block that holds something which a handler's own record may need, such as a lock."""
+    """Logs "later" within a block. Use it while holding something that a log handler's record may need, like a lock."""
     return reporting("never" if is_in_log_handler() else "later")
 
 
 def is_in_log_handler() -> bool:
-    """Tells whether a handler is busy with a line of `report`. If its record fails, that must not be the next line."""
+    """Tells whether a log handler is processing one of the client's own lines in this thread.
+
+    If the handler sends that line as a record, a failure of that record must not be logged, or the loop would never
+    end.
+    """
     return _timing.get() == "never"
 
 
@@ -60,7 +64,8 @@ def report(level: int, message: str, *args: object) -> None:
     if is_in_log_handler():
         return
 
-    if _timing.get() == "later" or requesting.get():  # a handler's record may need this request's place in the uplink
+    # A log handler's record may have to wait in the uplink for the request that this thread is making.
+    if _timing.get() == "later" or requesting.get():
         _later.run(partial(_log, level, message, *args))
     else:
         _log(level, message, *args)

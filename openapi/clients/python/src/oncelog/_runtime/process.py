@@ -1,4 +1,4 @@
-"""Tells a forked process from its parent, and keeps it out of its parent's work."""
+"""Distinguishes a forked process from its parent, and keeps it from continuing its parent's work."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, NoReturn
 
-_forks = 0  # between the first process and this one
-_in_request: dict[Any, Any] = {}  # greenlets, with their hubs
-_parked: list[Any] = []  # greenlets; they would be ended if nothing referred to them
+_forks = 0  # the number of forks between the first process and this one
+_in_request: dict[Any, Any] = {}  # the greenlets that are making a request, each with its gevent hub
+_parked: list[Any] = []  # greenlets that must never run again; without a reference, gevent would unwind them
 
 
 class Forked(BaseException):
-    """Ends a call that a fork has copied into the child. The parent goes on with it."""
+    """Ends the child's copy of a call that was running during a fork. The parent continues that call."""
 
 
 def process_id() -> tuple[int, int]:
@@ -28,9 +28,10 @@ def process_id() -> tuple[int, int]:
 
 
 def runtime_id() -> object:
-    """Returns a value that changes whenever locks and threads have to be made anew.
+    """Returns a value that changes whenever locks and threads have to be created again.
 
-    That is after a fork, and once gevent has patched Python: older locks do not keep greenlets apart.
+    That is necessary after a fork, and after gevent has patched Python, because older locks do not exclude greenlets
+    from each other.
     """
     return os.getpid(), _forks, threading.Lock
 
@@ -42,7 +43,7 @@ def may_fork_unnoticed() -> bool:
 
 
 def run_in_this_process(run: Callable[[], object]) -> None:
-    """Is the body of each of the client's threads."""
+    """Runs the work of one of the client's threads. If a fork copies the thread, as under gevent, the copy stops."""
     process = process_id()
     with suppress(Forked):
         run()
@@ -54,8 +55,8 @@ def run_in_this_process(run: Callable[[], object]) -> None:
 def request_of(process: tuple[int, int]) -> Iterator[None]:
     """Keeps a child from beginning or continuing a request of its parent.
 
-    A fork copies greenlets, unlike threads. The copies would send the parent's records again, write into its
-    connections, and take its answers.
+    A fork copies greenlets, although it does not copy threads. The copies would send the parent's records again, write
+    into its connections, and read its responses.
     """
     if process != process_id():
         raise Forked("this call began before the fork, and only the parent process goes on with it")
@@ -66,19 +67,19 @@ def request_of(process: tuple[int, int]) -> Iterator[None]:
     try:
         yield
     except Forked as forked:
-        _park(forked.args[0])  # here, or the program's own clean-up would run a second time
+        _park(forked.args[0])  # it stops here, or the program's own clean-up would run a second time
     finally:
         _in_request.pop(gevent.getcurrent(), None)
 
 
 def _gevent() -> Any:
-    """Returns that module if the program runs under it."""
+    """Returns the gevent module if the program runs under it, and otherwise None."""
     monkey = sys.modules.get("gevent.monkey")
     return sys.modules["gevent"] if monkey and monkey.is_module_patched("socket") else None
 
 
 def _park(successor: Any) -> NoReturn:
-    """Switches to another greenlet for good."""
+    """Switches to another greenlet, and never lets this one continue."""
     gevent = _gevent()
     _parked.append(gevent.getcurrent())
     successor.switch()
@@ -93,7 +94,7 @@ def _in_child() -> None:
         greenlet, hub = _in_request.popitem()
         gevent = _gevent()
         if hub is gevent.get_hub() and greenlet is not gevent.getcurrent():
-            greenlet.throw(Forked(gevent.getcurrent()))  # gevent.kill is too late for one whose socket is ready
+            greenlet.throw(Forked(gevent.getcurrent()))  # gevent.kill would be too late if the socket is ready
 
 
 if hasattr(os, "register_at_fork"):

@@ -1,4 +1,4 @@
-"""Lets a child of multiprocessing do a last thing when it is terminated. It still dies of the signal."""
+"""Lets a child of multiprocessing clean up when it gets SIGTERM. It still dies of the signal afterwards."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ from collections.abc import Callable
 
 from .threads import start_thread
 
-GRACE = 5.0  # seconds that the last thing may take
+GRACE = 5.0  # seconds that the clean-up may take
 
 
 class SigtermHandler:
-    """The handler of one process.
+    """The SIGTERM handler of one process.
 
-    Python runs a handler only in the main thread, and not during a long call into C. Such a call would keep the
-    process from being terminated, so the handler is installed only while there is a last thing to do.
+    Python runs a signal handler only in the main thread, and not during a long call into C. Such a call would keep the
+    process from being terminated, so the handler is installed only while there is something to clean up.
     """
 
     def __init__(self, clean_up: Callable[[], None]) -> None:
@@ -28,7 +28,7 @@ class SigtermHandler:
         self._wakeup: socket.socket | None = None  # Python writes the number of each signal to it
 
     def install(self) -> bool:
-        """Returns False if a SIGTERM would end the process at once. A program's own handler is left alone."""
+        """Installs the handler, unless the program has its own. Returns False if the process stays unprotected."""
         with self._lock:
             if self.installed or signal.getsignal(signal.SIGTERM) != signal.SIG_DFL:
                 return True
@@ -36,14 +36,16 @@ class SigtermHandler:
                 return False
             if (earlier := signal.set_wakeup_fd(wakeup.fileno())) != -1:
                 signal.set_wakeup_fd(earlier)
-                self._is_possible = False  # each further look could take a signal from the program's event loop
+                # The program's event loop uses the wakeup descriptor, and each further attempt could make it miss a
+                # signal.
+                self._is_possible = False
                 return False
             signal.signal(signal.SIGTERM, self)
             self.installed = True
             return True
 
     def remove_if(self, is_needless: Callable[[], bool]) -> None:
-        """Asks under the lock, so that no other thread begins to rely on a handler that is about to go."""
+        """Removes the handler if `is_needless`. The lock keeps other threads from starting to rely on it meanwhile."""
         if self.installed and _in_main_thread():
             with self._lock:
                 if is_needless() and not self._begun:
@@ -86,7 +88,7 @@ class SigtermHandler:
         return self._wakeup
 
     def _enforce_termination(self, signals: socket.socket) -> None:
-        """Makes sure that the process ends, or its parent would wait for ever.
+        """Makes sure that the process ends after SIGTERM, or its parent would wait forever.
 
         The main thread misses a signal that comes just before it blocks, or while it removes the handler. The signal
         is therefore sent again, and a process that is still alive after twice `GRACE` is killed with SIGKILL.

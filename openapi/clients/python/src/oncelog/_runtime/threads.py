@@ -1,4 +1,4 @@
-"""Threads that are there for as long as the program runs.
+"""Threads that can be used for as long as the program runs, even while it exits.
 
 A ThreadPoolExecutor refuses work once the main thread has ended, and has no threads after a fork.
 """
@@ -46,7 +46,8 @@ def _idle_time() -> float:
     """Returns how long a thread waits for more work.
 
     From 3.13 on, Python keeps a list of the threads that wait for a lock, and clears it only after a fork that it is
-    told of. After any other fork, the child would crash or hang on the entry of a thread that it does not have.
+    told of. After any other fork, the child would crash or hang on the entry of a thread that it does not have. So if
+    such a fork is possible, no thread waits.
     """
     return 0 if may_fork_unnoticed() else _IDLE_TIME
 
@@ -73,7 +74,7 @@ class ThreadPool:
         return future
 
     def submit(self, call: Callable[[], _T]) -> Future[_T]:
-        """Like `run`, but never makes the call in this thread. `run_if_threadless` must follow."""
+        """Like `run`, but never makes the call in this thread. The caller must call `run_if_threadless` afterwards."""
         if self._runtime != runtime_id():
             self._reset()
         future: Future[_T] = Future()
@@ -87,9 +88,9 @@ class ThreadPool:
         return future
 
     def run_with_standby(self, calls: deque[Callable[[], object]]) -> None:
-        """Makes calls in this thread, with another in reserve, so that one that blocks does not hold up the rest.
+        """Makes calls in this thread. A standby thread takes over the rest, in case one of them blocks.
 
-        The thread in reserve does the same with the calls that it finds left. Quick calls thus need only a few threads.
+        The standby thread does the same with the calls that it finds left. Quick calls thus need only a few threads.
         """
         has_standby = False
         while True:

@@ -25,7 +25,8 @@ class Connections(httpx.BaseTransport):
     def __init__(self, new_transport: Callable[[], httpx.BaseTransport]) -> None:
         self._new_transport = new_transport
         self._open: set[httpx.BaseTransport] = set()
-        self._idle: deque[tuple[float, httpx.BaseTransport]] = deque()  # with the end of their last use, oldest first
+        # The idle transports, each with the time of its last use, oldest first.
+        self._idle: deque[tuple[float, httpx.BaseTransport]] = deque()
         self._put_back(self._take())  # so that invalid options fail now, and not at the first request
 
     def handle_request(self, request: httpx.Request) -> httpx.Response:
@@ -48,7 +49,7 @@ class Connections(httpx.BaseTransport):
             transport.close()
 
     def _take(self) -> httpx.BaseTransport:
-        """Prefers the transport that was used last, so that spare ones expire."""
+        """Returns an idle transport or a new one. It prefers the one that was used last, so that spare ones expire."""
         with suppress(IndexError):
             return self._idle.pop()[1]
 

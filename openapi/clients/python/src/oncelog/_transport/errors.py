@@ -1,4 +1,4 @@
-"""Tells a bug in the HTTP transport from an exception that the program itself raises during a request."""
+"""Distinguishes a bug in the HTTP transport from an exception that the program itself raises during a request."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def _is_transport_call(frame: FrameType) -> bool:
 
 
 def _is_signal_handler(caller: FrameType, callee: FrameType) -> bool:
-    """Python calls a signal handler with the frame that the signal has interrupted as an argument."""
+    """Recognises a signal handler, which Python calls with the interrupted frame as an argument."""
     names, varargs, _, values = inspect.getargvalues(callee)
     arguments = [values.get(name) for name in names]
     if varargs and isinstance(rest := values.get(varargs), tuple):

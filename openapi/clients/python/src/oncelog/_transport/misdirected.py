@@ -1,4 +1,4 @@
-"""Leaves a connection that a proxy has refused with 421 (RFC 9110, section 15.5.20)."""
+"""Closes a connection that a proxy has refused with 421 (RFC 9110, section 15.5.20)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import httpx
 
 
 def drop_connection(response: httpx.Response) -> None:
-    """Ends the connection of a response. httpx would keep it in its pool, and send every retry on it.
+    """Ends the connection of a response. Otherwise httpx would keep it in its pool, and send every retry on it.
 
     The header `Connection: close` has no effect with HTTP/2, so this shuts the socket down. Other requests on it fail
     and are retried. Closing the socket is left to the pool, because another thread may be using its descriptor.

@@ -1,7 +1,7 @@
-"""Which proxy the environment names for a server.
+"""Finds the proxy that the environment variables name for a server.
 
-httpx would read these variables itself. But it sends requests for this machine to the proxy, and raises on values
-that other programs take, such as a range of IPv6 addresses in NO_PROXY.
+httpx could read these variables itself. But it sends even requests for this machine to the proxy, and raises an error
+for values that other programs accept, such as a range of IPv6 addresses in NO_PROXY.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
         fault = "names a SOCKS proxy, which needs the package httpx[socks]"
     if name != "all":
         raise ValueError(f"{name.upper()}_PROXY {fault}; to do without a proxy, add {server.host} to NO_PROXY")
-    # It is often meant for other programs, and the oncelog command ignores it too.
+    # ALL_PROXY is often meant for other programs, and the oncelog command ignores it too.
     report(logging.WARNING, "ALL_PROXY %s; connecting to %s without a proxy", fault, server.host)
     return None
 
@@ -48,7 +48,10 @@ def _is_local(host: str) -> bool:
 
 
 def _matches(server: httpx.URL, entry: str) -> bool:
-    """An entry is *, an address, a range of addresses, or a domain with its subdomains. It may have a port."""
+    """Tells whether an entry of NO_PROXY covers the server.
+
+    An entry is *, an address, a range of addresses, or a domain with its subdomains. It may have a port.
+    """
     scheme, _, entry = entry.rpartition("://")
     if scheme not in ("", "all", server.scheme):
         return False

@@ -1,8 +1,8 @@
 """Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 
-An upload waits, before its timeout begins, while its budget is full. Prompt successes raise a budget that is in use,
-and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all clients
-pass.
+While its budget is full, an upload waits, and its timeout has not begun yet. Fast successes raise a budget that is in
+use, and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all
+clients pass.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Upload:
 
 
 class _Budget:
-    """Starts its uploads in order, as far as they fit into its limit. It always allows one upload."""
+    """A limit on the bytes in flight. It starts uploads in order as far as they fit, and always allows at least one."""
 
     def __init__(self, initial: int) -> None:
         self.initial, self.limit, self.in_flight = initial, initial, 0  # bytes
@@ -56,12 +56,12 @@ class Uplink:
         self._timed_out: set[tuple[str, int]] = set()  # a retry is recognised by its path and size
 
     def can_spare(self, size: int) -> bool:
-        """Tells whether an upload that could as well be sent later would leave half of its budget to the others."""
+        """Tells whether to start an optional upload, which must leave half of its budget to the others."""
         budget = self._budget_for("", size)
         return not budget or (not budget.waiting and budget.in_flight + size <= budget.limit / 2)
 
     def join(self, path: str, size: int) -> Upload:
-        """Queues an upload. `leave` must follow."""
+        """Queues an upload. The caller must call `leave` afterwards."""
         with self._lock:
             upload = Upload(path, size, self._budget_for(path, size))
             if upload.budget:
@@ -96,6 +96,7 @@ class Uplink:
         return self._small if size <= _SMALL_BYTES else self._large
 
     def _adjust(self, budget: _Budget, upload: Upload, succeeded: bool) -> None:
+        """Raises the budget after a fast success. Resets it after a timeout in which few other bytes got through."""
         took = time.monotonic() - upload.started
         if succeeded:
             budget.last_success = time.monotonic()

@@ -1,10 +1,10 @@
-"""Tells a proxy that has lost a route for a while from a wrong URL or a blocked route."""
+"""Distinguishes a proxy that has temporarily lost a route from a wrong URL or a blocked route."""
 
 from __future__ import annotations
 
 import re
 
-_NO_ROUTE = (404, 405, 421, 499)  # what proxies such as Traefik answer while the server restarts
+_NO_ROUTE = (404, 405, 421, 499)  # the statuses that proxies such as Traefik return while the server restarts
 _NAME = re.compile("/(topics|partitions|consumers|producers|keys)/[^/]+")
 
 
@@ -26,5 +26,5 @@ class WorkingRoutes:
 
 
 def _route(method: str, url: str) -> tuple[str, str]:
-    """Leaves out the query, the names and the numbers, so that a new topic is covered, and the set stays small."""
+    """Returns a request's route without its query, names and numbers, so that it covers new topics and few are kept."""
     return method, _NAME.sub(r"/\1/*", url.partition("?")[0])

@@ -1,4 +1,4 @@
-"""How a worker gets partitions, reads them and gives them back, and the thread that renews its leases."""
+"""Claims, reads and releases a worker's partitions, and runs the thread that renews their leases."""
 
 from __future__ import annotations
 
@@ -22,23 +22,25 @@ from .job import Job
 from .lease import REPLACED, PartitionLease, RecordPage
 from .members import MemberNames
 
-WAIT_MS = 5_000  # of a claim or a read; closing a topic wakes no claim, so this is how late a worker may learn of it
+# How long a claim or a read may wait for records. Closing a topic wakes no claim, so a worker may learn of it this
+# late.
+WAIT_MS = 5_000
 
 _TICK = 0.1  # seconds
 
 
 class Claims:
-    """The partitions of one worker. Any thread may call it, but only one claim may be under way."""
+    """The leases of one worker. Any thread may call it, but only one claim may be in flight."""
 
     def __init__(self, job: Job, name: str, common: dict[str, Any]) -> None:
         self.held: list[PartitionLease] = []
         self.finished = False  # the topic is closed, and the consumer has committed all of it
         self.on_tick: Callable[[], None] = lambda: None  #: is called in another thread, ten times a second
-        # A round commits all its pages at once. If a restarted worker began with wide claims, a record that crashes
-        # it would make it repeat the calls of many other partitions each time.
+        # The worker starts with small claims, because a round commits all its pages at once. If a restarted worker
+        # claimed many partitions, a record that crashes it would make it repeat the calls for all of them each time.
         self.policy = ClaimPolicy(job.takes_release, starts_idle=True, on_gateway=job.is_serial_on_gateway)
         self._job, self._server, self._common = job, job.server, common
-        self._lock = threading.RLock()  # of `held` and the leases' cursors
+        self._lock = threading.RLock()  # guards `held` and the leases' cursors
         self._members = MemberNames(name, self.policy, self._send_release)
         self._may_have_strays = bool(job.options.member)
         self._claiming, self._closed = threading.Event(), threading.Event()
@@ -69,18 +71,19 @@ class Claims:
         if lease.lost or self.is_over() or self.blocks_releases(lease) or self._members.is_fenced(lease.member):
             return False
 
-        # Without the claim's cursor, a waiting read could not tell that its topic has been created anew.
+        # Without the claim's cursor, a waiting read could not notice that its topic has been created again.
         return bool(lease.cursor and self._renewer) and self.policy.keeps_idle_partitions(time.monotonic())
 
     def blocks_releases(self, lease: PartitionLease) -> bool:
-        """Tells whether other partitions can only be released together with this one, as after a downgrade."""
+        """Tells whether other partitions can only be released together with this one, as on a downgraded server."""
         return lease.is_shared and not self.policy.releases_by_generation
 
     def claim(self, limit: int, wait_ms: int, free_permits: int = 1) -> list[RecordPage]:
         """Waits for partitions with records. Returns nothing if there is none in time, or the worker has stopped."""
         member, began = self._members.claimant(), time.monotonic()
-        # If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end has
-        # moved, so only the first claim may count from there.
+        # If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the topic's
+        # end has moved, and starting there would skip records. So only the first claim uses a start relative to the
+        # end, and later ones use the time of that claim.
         start = self._common["from"]
         if start == "latest" or start.startswith("-"):
             start, wait_ms = datetime.now(timezone.utc).isoformat(), 0
@@ -151,9 +154,10 @@ class Claims:
         return response, limit
 
     def _release_strays(self) -> None:
-        """Gives back the partitions that this worker's names hold without its knowledge, or it would wait for them.
+        """Releases stray leases, which this worker's names hold without its knowledge, or it would wait for them.
 
-        They are left by an earlier run, a late copy of a claim, or a server that has come back with an older disk.
+        Strays come from an earlier run, from a duplicate of a claim that arrived late, or from a server that has
+        restarted with an older disk.
         """
         try:
             consumer = self._server.attempt("GET", self._job.url, "partitions")
@@ -183,11 +187,12 @@ class Claims:
         return list(pages.values())
 
     def _is_full(self, granted: list[dict[str, Any]], limit: int, response_bytes: int) -> bool:
-        """Tells whether a claim's response may have left out records. It does not say in which partitions."""
+        """Tells whether a claim's response may have left out records. The response does not say in which partitions."""
         if sum(len(grant["records"]) for grant in granted) >= limit:
             return True
 
-        # A kept partition's next read shows whether it has more. Otherwise each large record would cost a claim.
+        # If the partition is kept, its next read shows whether it has more. Counting the response as full would release
+        # it, so each large record would cost a claim.
         is_read_next = len(granted) == 1 and self.policy.keeps_idle_partitions(time.monotonic())
         return self.policy.is_nearly_full(time.monotonic(), response_bytes) and not is_read_next
 
@@ -241,13 +246,13 @@ class Claims:
             if lease.cursor and end > lease.read_to:
                 lease.cursor, lease.read_to = response.get("cursor", lease.cursor), end
         if wait_ms and end == offset and not closed:
-            pause(0.1, unwanted)  # a server that is shutting down answers at once
+            pause(0.1, unwanted)  # a server that is shutting down responds at once
         return RecordPage(lease, response["records"], end, is_last=end >= response["highWatermark"], closed=closed)
 
     def release(self, lease: PartitionLease, uncommitted: bool = False) -> None:
         """Ends the work on a partition. The next claim releases it; if none follows at once, call `send_releases`.
 
-        If the lease was lost before all was committed, it says so: that may happen again and again.
+        It logs a warning if the lease was lost before everything was committed, because that may keep happening.
         """
         with self._lock:
             if lease not in self.held:
@@ -265,11 +270,11 @@ class Claims:
             logger.warning(message, self._job.topic, lease.partition, reason)
 
     def send_releases(self) -> None:
-        """Releases all partitions that have been given back, in the background."""
+        """Sends the releases that `release` has queued, in the background."""
         self._members.release_ended()
 
     def _send_release(self, fields: dict[str, Any]) -> None:
-        """Sends a claim for no partitions. It is retried for as long as the worker runs."""
+        """Sends a claim for no partitions, which only ends leases. It is retried for as long as the worker runs."""
         common = {name: value for name, value in self._common.items() if name in ("from", "untilClosed")}
         body = {**common, **fields, "maxPartitions": 0}
         response = self._server.call("POST", f"{self._job.url}/claim", "claims", math.inf, self.is_over, json=body)
@@ -277,7 +282,7 @@ class Claims:
             self.finished = True
 
     def _renew_loop(self) -> None:
-        """Renews the leases, and wakes a claim that still waits when the work is over."""
+        """Renews the leases. When the work is over, it also ends a claim that is still waiting for records."""
         while not self._closed.wait(_TICK):
             self.on_tick()
             if self.is_over() and self._claiming.is_set():

@@ -1,8 +1,8 @@
 """Decides how many partitions a worker claims at once, and whether it keeps those that are idle.
 
-A claim is a durable write. With few partitions, a worker therefore keeps each one, and waits there with a long poll.
-With many busy partitions that costs about one request for each record, and it is cheaper to release them all and let
-one claim bring the next records of all of them.
+A claim costs the server a durable write. With few partitions, a worker therefore keeps each one, and waits there with a
+long poll. With many busy partitions, that would cost about one request for each record. It is then cheaper to release
+them all, and let one claim bring the next records of all of them.
 
 The Go and TypeScript clients have the same policy, and all three run producer/consumer/testdata/claim_policy.json.
 """
@@ -15,26 +15,28 @@ from collections import deque
 from collections.abc import Sequence
 
 KEEP_TIME = 5.0  # seconds without any record after which a worker releases its idle partitions
-MAX_KEPT = 64  # idle partitions; each takes a connection and a thread
-BUSY_AFTER = 0.25  # seconds; a worker that makes records wait for longer leaves their partitions to other programs
+MAX_KEPT = 64  # the most idle partitions that a worker keeps; each takes a connection and a thread
+BUSY_AFTER = 0.25  # seconds; if records wait longer for the handler, other programs get their partitions
 
 _MAX_CLAIMED = 256  # partitions in one claim
 _DEFAULT_CLAIM_BYTES, _MAX_CLAIM_BYTES = 1 << 20, 4 << 20
-_MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125  # seconds that the handler needs for the pages of one claim
+# Bounds on the seconds that the handler should need for the pages of one claim.
+_MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125
 _FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds
-_RECENT_PAGES, _REMEMBERED_PAGES = 16, 256  # the former soon show a change, the latter show occasional slow calls
-# The most that one page counts for. Otherwise a few calls that hung would keep claims at one partition.
+# The recent pages soon show a change in the handler's speed, and the remembered ones show occasional slow calls.
+_RECENT_PAGES, _REMEMBERED_PAGES = 16, 256
+# A page counts as at most this slow. Otherwise a few calls that hung would limit claims to one partition.
 _MAX_PAGE_TIME = 1.0  # seconds
 _WRITE_MEMORY = 60.0  # seconds
 _MANY_PAGES_A_SECOND = 100
-_FEW_PARTITIONS = 2  # long polls on so many take no more requests than claims would
+_FEW_PARTITIONS = 2  # long polls on this many partitions take no more requests than claims would
 _NEXT_READ_DELAY = 0.02  # seconds
 _MIN_READ_WAIT, _MAX_READ_WAIT = 1.0, 5.0  # seconds
 _BACKLOG_PAGE = 32  # records
 
 
 class ClaimPolicy:
-    """Has no I/O and no clock: the worker reports what has happened, and when. Any thread may call it."""
+    """The policy has no I/O and no clock. The worker reports what has happened, and when. Any thread may call it."""
 
     def __init__(
         self,
@@ -47,20 +49,21 @@ class ClaimPolicy:
         #: Whether the server can end single leases. Otherwise, the leases of one claim could only end together.
         self.releases_by_generation = releases_by_generation
         self._min_claim_bytes, self._on_gateway = min_claim_bytes, on_gateway
-        self._prompt_bytes = 0  # of the largest response since the last one that was late or failed
+        self._prompt_bytes = 0  # the size of the largest response since the last one that was late or failed
         self._lock = threading.Lock()
         self._page_times: deque[float] = deque(maxlen=_REMEMBERED_PAGES)  # seconds that the handler took for one page
         self._cached_means: tuple[float, float] | None = None  # of the recent pages, and of all remembered ones
         self._had_slow_call = False  # since the last claim
-        self._writes: deque[tuple[float, float]] = deque()  # their ends and their durations, both ascending
-        self._pages: deque[tuple[float, int]] = deque(maxlen=_MANY_PAGES_A_SECOND)  # their times and partitions
+        self._writes: deque[tuple[float, float]] = deque()  # the end and the duration of recent writes, both ascending
+        # The time and the partition of each of the last pages.
+        self._pages: deque[tuple[float, int]] = deque(maxlen=_MANY_PAGES_A_SECOND)
         self._claimed_at: dict[int, float] = {}  # by partition
-        self._has_claimed_several = False  # with one claim
+        self._has_claimed_several = False  # a single claim has brought several partitions
         self._partitions_seen = 0  # the topic has at least this many
         # These are means over the last claim that brought records, and at least 1.
         self._records_per_partition, self._bytes_per_record = 1.0, 1
         self._keeps_none_until = -math.inf
-        # When the worker counts as idle, unless a claim brings partitions before then.
+        # The time from which the worker counts as idle, unless a claim brings partitions before then.
         self._idle_at = -math.inf if starts_idle else math.inf
         self._claimed_since_idle = _MAX_CLAIMED  # partitions
         # Whether writes were fast at the time of the last one. `_writes` forgets that during a long idle time.
@@ -82,7 +85,11 @@ class ClaimPolicy:
                 self._keeps_none_until = now + KEEP_TIME
 
     def note_response(self, size: int, was_prompt: bool) -> None:
-        """A late or failed claim resets `max_bytes`: on a slow network, a large response could outlast its leases."""
+        """Notes the size of a claim's response.
+
+        A late or failed claim resets `max_bytes`. On a slow network, leases could expire while a large response is
+        still arriving.
+        """
         with self._lock:
             self._prompt_bytes = max(self._prompt_bytes, size) if was_prompt else 0
 
@@ -98,8 +105,8 @@ class ClaimPolicy:
     def max_bytes(self, now: float) -> int:
         """Returns the size limit for the response to a claim.
 
-        If claims bring all records and each waits for a slow write, the worker would fall behind with the usual limit.
-        It then asks for twice what the network has been seen to carry promptly.
+        If the worker gets all its records from claims, and each claim waits for a slow write, it would fall behind with
+        the usual limit. It then asks for twice as much as the network has been seen to carry promptly.
         """
         with self._lock:
             if self.keeps_idle_partitions(now) or self._write_time(now) < _FAST_WRITE:
@@ -130,9 +137,10 @@ class ClaimPolicy:
     def note_write(self, now: float, took: float) -> None:
         """Notes a successful commit or transaction.
 
-        A serial worker's writes to a gateway always count as slow. The gateway makes a consumer's writes one at a time,
-        so a worker that wrote as often as it does to a local disk would get less done with nearby brokers than with
-        distant ones. A concurrent worker is exempt, because it needs small claims to share a burst with other programs.
+        A serial worker's writes to a gateway always count as slow, because the gateway makes a consumer's writes one at
+        a time. With nearby brokers, the worker would otherwise write as often as it does to a local disk, and get less
+        done than with distant ones. A concurrent worker is exempt, because it needs small claims to share a burst with
+        other programs.
         """
         if self._on_gateway:
             took = max(took, _FAST_WRITE)
@@ -146,8 +154,9 @@ class ClaimPolicy:
     def plan_claim(self, now: float, free_permits: int, max_records: int) -> tuple[int, int]:
         """Returns how many partitions to ask for, and how many records in all. Call it once for each claim.
 
-        If a claim that is sized by the handler's speed would leave calls free, the worker asks for one partition and
-        one record for each free call. The limit on records leaves the rest of a burst to other workers.
+        The handler's speed normally decides the number of partitions. If that would leave permits unused, the worker
+        asks for one partition and one record for each free permit. The limit on records leaves the rest of a burst to
+        other workers.
         """
         max_bytes = self.max_bytes(now)
         with self._lock:
@@ -159,13 +168,15 @@ class ClaimPolicy:
             leaves_calls_free = partitions * self._records_per_partition < calls_to_fill
             can_claim_several = self.releases_by_generation and self._partitions_seen > 1
 
-            # With fast writes, small claims fill the free calls soon enough, whereas one wide claim could take all of a
-            # small topic from other workers just before a burst. Until a call has ended, fast writes are only assumed.
+            # With fast writes, small claims use up the free permits soon enough. One large claim could instead take all
+            # of a small topic from other workers just before a burst. Until a call has ended, fast writes are only an
+            # assumption.
             has_fast_writes = self._had_fast_writes and bool(self._page_times)
             prefers_small_claims = has_fast_writes and self._partitions_seen <= MAX_KEPT
 
-            # The server splits up a crashed worker's partitions. Claiming all the parts at once would lose them all in
-            # the next crash, so a new worker finishes some calls before it fills its free calls a second time.
+            # The server splits a crashed worker's partitions into groups. A worker that claimed all groups at once
+            # would lose them all in the next crash. So a new worker finishes some calls before it makes a second claim
+            # for several partitions.
             may_be_in_crash_loop = self._has_claimed_several and len(self._page_times) < _RECENT_PAGES
 
         if leaves_calls_free and can_claim_several and not prefers_small_claims and not may_be_in_crash_loop:
@@ -175,7 +186,7 @@ class ClaimPolicy:
     def shares_backlog_early(self) -> bool:
         """Tells whether a worker with a backlog offers the partitions that it has claimed together to other workers.
 
-        In a small topic, one claim for its free calls may have taken them all.
+        In a small topic, a single claim for its free permits may have taken all partitions.
         """
         with self._lock:
             return self._partitions_seen <= MAX_KEPT and self._page_time() >= _MIN_CLAIMED_WORK
@@ -189,7 +200,7 @@ class ClaimPolicy:
             return not self.keeps_idle_partitions(now) and self._page_time() < _FAST_PAGE
 
     def assumes_end(self, now: float, records: int, may_be_cut: bool, ends_response: bool) -> bool:
-        """Tells whether a concurrent worker should take a claimed page for all that its partition has, without a read.
+        """Tells whether a concurrent worker may assume, without a read, that a claimed page ends its partition.
 
         If that is wrong, a later claim brings the rest. After a short pause, hundreds of small pages fill a response.
         A read for each would take so long that the next response is full too, and the worker would never catch up.
@@ -200,9 +211,9 @@ class ClaimPolicy:
     def may_read_next_page(self, now: float, first_call_at: float) -> bool:
         """Tells whether a concurrent worker should wait for more records in a partition that it has read to the end.
 
-        The request would be wasted if the partition's calls end in a moment, and it is then released. A fast handler
-        gets longer, because its calls mostly wait for the interpreter. Reads would slow those down further, which
-        would cause more reads, and the worker would not catch up again.
+        The request would be wasted if the partition's calls end in a moment, and it is then released. With a fast
+        handler, the read is put off for longer, because such calls mostly wait for the interpreter. Reads would slow
+        them down further, which would cause more reads, and the worker would never catch up.
         """
         if self.keeps_idle_partitions(now) or now >= first_call_at + BUSY_AFTER:
             return True
@@ -213,8 +224,9 @@ class ClaimPolicy:
     def read_wait(self, now: float, first_call_at: float) -> float:
         """Returns for how many seconds a concurrent worker's read may wait for more records in a partition.
 
-        A read cannot be cancelled, so it keeps its connection and its thread after the partition is released. If that
-        happens as soon as the calls end, the wait starts short, and grows while the partition stays busy.
+        A read cannot be cancelled, so it keeps its connection and its thread after the partition is released. If
+        partitions are released as soon as their calls end, the wait therefore starts short, and grows while the
+        partition stays busy.
         """
         if self.keeps_idle_partitions(now):
             return _MAX_READ_WAIT
@@ -242,7 +254,11 @@ class ClaimPolicy:
         return 2 * self._claimed_since_idle if now < self._idle_at else 1
 
     def _page_time(self) -> float:
-        """Returns a mean. By the median, a handler that skips most records and is slow for the rest would be fast."""
+        """Returns the handler's mean time for a page.
+
+        The median would not do. By that measure, a handler that skips most records and is slow for the rest would be
+        fast.
+        """
         if self._cached_means is None:
             times = list(self._page_times)
             self._cached_means = _mean_without_slowest(times[-_RECENT_PAGES:]), _mean_without_slowest(times)
@@ -260,7 +276,7 @@ class ClaimPolicy:
 
 
 def _mean_without_slowest(times: list[float]) -> float:
-    """Leaves out the slowest of several times, so that one pause of the process does not make the handler look slow."""
+    """Returns a mean without the slowest time, so that one pause of the process does not make the handler look slow."""
     if len(times) <= 1:
         return times[0] if times else math.inf
     return (sum(times) - max(times)) / (len(times) - 1)

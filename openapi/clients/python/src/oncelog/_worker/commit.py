@@ -1,7 +1,7 @@
 """A worker's commits and renewals.
 
 A write takes as long for many partitions as for one, so they share a request. If the server refuses it because of one
-partition, the others are sent again without that one. A worker has one commit under way at a time.
+partition, the others are sent again without that one. A worker has one commit in flight at a time.
 """
 
 from __future__ import annotations
@@ -27,18 +27,22 @@ from .window import Progress
 
 MAX_COMMITS = 1_000  # in one transaction
 
-_RENEW_AT, _PIGGYBACK_AT = 1 / 3, 1 / 6  # parts of a lease
+# Fractions of a lease's duration. A lease is renewed after the first. After the second, its renewal joins any commit
+# that is sent anyway.
+_RENEW_AT, _PIGGYBACK_AT = 1 / 3, 1 / 6
 _MAX_DEAD_LETTERS, _MAX_DEAD_LETTER_BYTES = 100, 256 << 10  # in one transaction
 _MAX_DEAD_LETTER_REQUESTS = 16
 _FENCED = ("consumer-fenced", "unknown-consumer", "offset-behind")
 
 
 class Commits:
+    """Sends the commits of one worker. `held` is the list of its leases, which `Claims` keeps up to date."""
+
     def __init__(self, job: Job, held: list[PartitionLease], policy: ClaimPolicy) -> None:
         self._job, self._server, self._held, self._policy = job, job.server, held, policy
         self._lock = threading.RLock()
         self._requests = ThreadPool("oncelog-worker", _MAX_DEAD_LETTER_REQUESTS)
-        self._last_took = 0.0  # seconds; the last attempt at a commit or a renewal
+        self._last_took = 0.0  # the seconds that the last attempt at a commit or a renewal took
 
     def commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
         """Commits the progress of leases. If one is fenced, it sets that lease's `lost`."""
@@ -56,7 +60,7 @@ class Commits:
                     _lose_or_raise(lease, error)
 
     def renew(self) -> None:
-        """Tries once to renew the leases, if one of them needs it and no commit is under way."""
+        """Tries once to renew the leases, if one of them needs it and no commit is in flight."""
         if self._renewals(_RENEW_AT) and self._lock.acquire(blocking=False):
             try:
                 self._attempt_commit(self._renewals())
@@ -64,16 +68,17 @@ class Commits:
                 self._lock.release()
 
     def renew_overdue(self) -> None:
-        """Tries once to renew the leases, if one of them may have run out."""
+        """Tries once to renew the leases, if one of them may have expired."""
         if any(lease.is_overdue() for lease in list(self._held)):
             with self._lock:
                 self._attempt_commit(self._renewals())
 
     def _renewals(self, age: float = _PIGGYBACK_AT) -> dict[PartitionLease, Progress]:
+        """Returns a commit of the unchanged position for each lease that is older than `age`. That renews it."""
         return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
 
     def _attempt_commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
-        """Makes one attempt at a commit, and deals with a refusal. Raises if the server does not answer."""
+        """Makes one attempt at a commit, and handles a refusal. Raises an error that is worth a retry."""
         waiting = list(progress)
         while waiting := [lease for lease in waiting if not lease.lost]:
             leases = waiting[:MAX_COMMITS]
@@ -94,7 +99,7 @@ class Commits:
             del waiting[:MAX_COMMITS]
 
     def _handle_refusal(self, lease: PartitionLease, reached: Progress, error: Error) -> None:
-        if reached.done and error.code == "invalid-argument":  # the server has no room for the ranges
+        if reached.done and error.code == "invalid-argument":  # the server has no space for the ranges
             self._attempt_commit({lease: Progress(reached.position)})
         elif reached == Progress(lease.position) or error.code in REPLACED:
             lease.lost = lease.lost or error  # the next claim reports what is wrong
@@ -102,7 +107,8 @@ class Commits:
             _lose_or_raise(lease, error)
 
     def _send(self, progress: Mapping[PartitionLease, Progress]) -> None:
-        # A request that is lost must not use up the lease, but a server that is always slow must get its time.
+        # The timeout is short, so that the lease does not expire while we wait for a lost request. It grows with the
+        # last attempt's duration, so that a server that is always slow gets enough time.
         usual = self._server.http.timeout.read or math.inf
         timeout = min(self._job.options.lease * _RENEW_AT + 2 * self._last_took, usual)
         began = time.monotonic()
@@ -155,9 +161,10 @@ class Commits:
     def commit_with_dead_letters(
         self, progress: Mapping[PartitionLease, Progress], due: Mapping[PartitionLease, list[DeadLetter]]
     ) -> set[DeadLetter]:
-        """Commits the progress, and then each partition's letters with their offsets as done. Returns those stored.
+        """Commits the progress, and then stores the dead letters that are due. Returns those that were stored.
 
-        The server refuses such a transaction if an offset is done already, so no record gets two letters.
+        The transaction that stores a dead letter also marks its record as done. The server refuses it if the record is
+        done already, so no record gets two dead letters.
         """
         with self._lock:
             self.commit(progress)
@@ -203,7 +210,11 @@ class Commits:
         lease.after = max(dead_letters)
 
     def _is_done(self, lease: PartitionLease, offset: int, refusal: Error) -> bool:
-        """Finds out what has become of a letter. "Fenced" is also the answer if its record has been erased."""
+        """Asks the server whether a refused dead letter's record is done, and marks the lease as lost if it has ended.
+
+        The refusal alone does not tell, because the server also responds with "consumer-fenced" if the record has been
+        erased.
+        """
         try:
             consumer = self._server.call("GET", self._job.url, "partitions", math.inf, self._job.is_past_stop_timeout)
         except Error as error:
@@ -222,7 +233,7 @@ class Commits:
         return {**whose, **self._body(lease, reached)}
 
     def _body(self, lease: PartitionLease, reached: Progress) -> dict[str, Any]:
-        """The server adds a commit's ranges to those that it has, so only the new ones are sent."""
+        """Returns a commit's fields. The server adds its ranges to those that it has, so only new ones are sent."""
         body: dict[str, Any] = {"nextOffset": reached.position, "generation": lease.generation}
         if done := ranges_text(one for one in reached.done if one not in lease.confirmed):
             body["done"] = done
@@ -259,6 +270,7 @@ def _has_finished(position: Mapping[str, Any], offset: int) -> bool:
 
 
 def _groups(dead_letters: list[DeadLetter], max_count: int) -> Iterator[list[DeadLetter]]:
+    """Splits dead letters into groups that fit into one transaction each."""
     group, size = list[DeadLetter](), 0
     for dead_letter in dead_letters:
         length = len(dead_letter.variants[0].json)
@@ -271,17 +283,22 @@ def _groups(dead_letters: list[DeadLetter], max_count: int) -> Iterator[list[Dea
 
 
 def _is_refusal(error: Error) -> bool:
-    """A 413 after a lost request does not count. That request may still land, and repeat the results of a part."""
+    """Tells whether a request has failed permanently, and has stored nothing.
+
+    A 413 after a lost request does not count. The lost request may still arrive, so sending a part of it again could
+    store those results twice.
+    """
     is_blocked = error.code == "foreign-answer" and error.problem["status"] != 413
     return not error.retryable and (error.outcome == "not-applied" or is_blocked)
 
 
 def _may_be_fenced(error: Error) -> bool:
-    """Is False for a commit that the server will never take."""
+    """Tells whether a commit may have failed because its lease has ended, and not because it is unacceptable."""
     return not _is_refusal(error) or error.code in _FENCED
 
 
 def _lose_or_raise(lease: PartitionLease, error: Error) -> None:
     if not _may_be_fenced(error):
         raise error
-    lease.lost = lease.lost or error  # the next claim shows what is committed, and fences attempts still under way
+    # The next claim shows what is committed, and fences any attempt that is still in flight.
+    lease.lost = lease.lost or error

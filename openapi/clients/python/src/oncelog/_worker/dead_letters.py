@@ -1,4 +1,4 @@
-"""Dead letters: what a worker stores in place of a record that it gives up."""
+"""A dead letter is what a worker stores in the dead-letter topic when it gives up on a record."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from .._server import Error, Server, Stopped, blames_content, path
 
 @dataclass(eq=False)
 class DeadLetter:
-    offset: int  # of its record
+    offset: int  # the offset of the original record
     variants: list[Outgoing]  # see `dead_letter_variants`
     origin: str  # the topic, partition and offset of its record
     attempts: int
@@ -49,10 +49,11 @@ def check_dead_letter_topic(server: Server, topic: str, stop: Stopped) -> None:
 def dead_letter_variants(
     topic: str, record: dict[str, Any], origin: str, consumer: str, reason: str
 ) -> Iterator[Outgoing]:
-    """Returns the forms of a letter, to be tried in order. Its headers say where it is from and why.
+    """Returns the variants of a dead letter, to be tried in order. Its headers say where it is from and why.
 
-    The first is a copy, byte for byte. A record that barely fits leaves no room for those headers, and would block its
-    partition for ever. So the second has only them and the record key, and the third is as short as can be.
+    The first variant is an exact copy of the record. A record that barely fits leaves no space for the added headers,
+    and would block its partition forever. So the second variant has only those headers and the record key, and the
+    third is as short as possible.
     """
     added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
     headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
@@ -66,7 +67,7 @@ def dead_letter_variants(
 
 
 def store_first_accepted_variant(variants: Iterable[Outgoing], store: Callable[[Outgoing], None]) -> None:
-    """Stores the first form of a letter that the server takes."""
+    """Stores the first variant of a dead letter that the server accepts."""
     *larger, shortest = variants
     for variant in larger:
         try:

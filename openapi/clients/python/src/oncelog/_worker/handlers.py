@@ -1,7 +1,8 @@
 """Recognises a handler that returns without having done its work.
 
-If its body does not even run, every record would be affected. That stops the worker, instead of counting as a failed
-attempt and making dead letters. Other suspicious return values only get a warning, because the work may get done.
+If the handler's body does not even run, every record would be affected. That stops the worker, instead of counting as a
+failed attempt and producing dead letters. Other suspicious return values only get a warning, because the work may still
+get done.
 """
 
 from __future__ import annotations
@@ -20,11 +21,11 @@ _NEEDS_LOOP = "the handler is async, so use AsyncClient instead of Client"
 _GENERATOR_ADVICE = "the worker does not iterate over it, so use a function without yield (a transform calls tx.send)"
 
 _FUTURES = (Future, asyncio.Future)
-_MAX_CHECKED_ITEMS = 100  # of a returned list, which may grow with each record
+_MAX_CHECKED_ITEMS = 100  # only this many items of a returned list are checked, as it may grow with each record
 
 
 def check_handler(handler: Callable[..., object], has_loop: bool) -> None:
-    """Raises TypeError for what shows without a call.
+    """Raises TypeError if the handler is visibly unusable, even before it is called.
 
     Checking only the result would miss a generator with the wrong parameters, whose call fails like any other attempt.
     """
@@ -88,5 +89,5 @@ def _code_flags(function: object) -> int:
 
 
 def _has_ended(resumable: object) -> bool:
-    """Python drops the frame of a generator or coroutine when it ends."""
+    """Tells whether a generator or coroutine has ended. Python then drops its frame."""
     return any(getattr(resumable, frame, "missing") is None for frame in ("gi_frame", "ag_frame", "cr_frame"))

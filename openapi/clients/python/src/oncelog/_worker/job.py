@@ -29,11 +29,12 @@ from .page_limits import PageLimits
 
 _T = TypeVar("_T")
 
-# The calls end after so many seconds, or bytes of results. Then they are committed, and other partitions get a turn.
+# A serial worker's round ends after this many seconds, or bytes of results. Its calls are then committed, and other
+# partitions get the handler.
 MAX_ROUND_TIME, MAX_ROUND_BYTES = 1.0, 256 << 10
-_MAX_DELAY = 60.0  # seconds between two attempts, unless retry_delay is longer
+_MAX_DELAY = 60.0  # the most seconds between two attempts, unless `retry_delay` is longer
 MAX_CONCURRENCY = 256
-TICK = 0.05  # seconds between two looks at the clock and at `stop`
+TICK = 0.05  # seconds between two checks of the clock and of `stop`
 _STOP_TIME = 8.0  # seconds for which a job that has stopped waits for the server; Docker kills a program after ten
 _MAX_REQUESTS = 1 << 16  # in effect no limit: a commit must never queue behind reads that wait for records
 
@@ -53,7 +54,7 @@ class Options:
     concurrency: int = 1
     member: str | None = None
     lease: float = 30
-    max_records: int = 1_000  # a crash repeats up to so many finished calls of a serial worker, also on a gateway
+    max_records: int = 1_000  # a crash repeats up to this many finished calls of a serial worker, even on a gateway
     retry_delay: float = 1
     dead_letter_topic: str | None = None
     max_attempts: int = 10
@@ -75,26 +76,29 @@ class Options:
 
 @dataclass(eq=False)
 class HandlerBatch:
-    """What the handler has done with the records of a page."""
+    """A page of records for the handler, together with the results of handling them."""
 
     page: RecordPage
-    results: list[list[Outgoing]] = field(default_factory=list)  # of each record that is done
+    # For each record that is done, the records that it has sent with `tx`.
+    results: list[list[Outgoing]] = field(default_factory=list)
     size: int = 0  # of the results, in bytes
-    failure: BaseException | None = None  # at the record after them
-    took: float = 0.0  # seconds, without the wait for a thread or the event loop
+    failure: BaseException | None = None  # what the handler has raised for the first record that is not done
+    took: float = 0.0  # seconds in the handler, without the wait for a thread or the event loop
 
 
-Calls = Coroutine[Any, Any, None]  #: calls the handler
+Calls = Coroutine[Any, Any, None]  #: a coroutine that calls the handler for a batch
 
 
 def _drive_here(calls: Calls) -> None:
-    """Without a loop the coroutine awaits nothing, so one step runs all of it."""
+    """Runs the coroutine in this thread. Without an event loop it awaits nothing, so one step runs all of it."""
     with suppress(StopIteration):
         calls.send(None)
 
 
 @dataclass
 class Job:
+    """The state that all workers of one call of `work` or `transform` share."""
+
     server: Server
     writer: Writer
     topic: str
@@ -104,47 +108,48 @@ class Job:
     options: Options
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
     halted: bool = False
-    max_ranges: int = 500  # that the server stores with a position
-    takes_several_dead_letters: bool = False  # the server lists them even if they come in one transaction
+    max_ranges: int = 500  # the most ranges of finished offsets that the server stores with a position
+    takes_several_dead_letters: bool = False  # the server lists dead letters even if one transaction has several
     takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
     takes_release: bool = False  # the server accepts `release` in claims
     takes_within: bool = False  # the server checks the cursor of a commit
     is_serial_on_gateway: bool = False  # the server keeps its records in Kafka, and `concurrency` is 1
     page_limits: PageLimits = field(default_factory=PageLimits)
-    context: Context = field(default_factory=copy_context)  # the caller's; each thread and task gets a copy
-    _caller_exception: BaseException | None = field(default_factory=lambda: sys.exc_info()[1])  # that it is handling
+    context: Context = field(default_factory=copy_context)  # the caller's context; each thread and task gets a copy
+    # The exception that the caller was handling when it started the job. See `find_producer_error`.
+    _caller_exception: BaseException | None = field(default_factory=lambda: sys.exc_info()[1])
     _requests: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-worker", _MAX_REQUESTS))
     _handlers: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-handler", MAX_CONCURRENCY))
     _stopped_at: float = math.inf
-    _last_call: float = -math.inf  # when it ended
+    _last_call: float = -math.inf  # when the last call of the handler ended
 
     @property
     def url(self) -> str:
         return path("topics", self.topic, "consumers", self.consumer)
 
     def stopped(self) -> bool:
-        """A job stops for good, even if the program clears its event again."""
+        """Tells whether the job has stopped. It stays stopped even if the program clears its event again."""
         if self.halted or (self.options.stop is not None and self.options.stop.is_set()):
             self._stopped_at = min(self._stopped_at, time.monotonic())
         return self._stopped_at < math.inf
 
     def is_past_stop_timeout(self) -> bool:
-        """Tells whether the job has stopped, and has waited long enough for the server since its last call."""
+        """Tells whether the job has stopped, and has waited long enough for the server since its last handler call."""
         return self.stopped() and time.monotonic() > max(self._stopped_at, self._last_call) + _STOP_TIME
 
     def start(self, requests: Callable[[], _T]) -> Future[_T]:
-        """Makes requests in another thread. They cannot be cancelled, so a stop must be able to leave them behind."""
+        """Makes requests in another thread, so that a stopping job can abandon them. They cannot be cancelled."""
         return self._requests.run(partial(self.context.copy().run, requests))
 
     def wait(self, *requests: Future[Any] | None) -> bool:
-        """Waits for requests to end. Returns False if the job becomes late first."""
+        """Waits for requests to end. Returns False if the job has stopped, and its stop timeout passes first."""
         while wait([one for one in requests if one], TICK).not_done:
             if self.is_past_stop_timeout():
                 return False
         return True
 
     def call(self, batch: HandlerBatch, end: float) -> None:
-        """Hands a page's records to the handler, until one fails or the time `end` has come."""
+        """Calls the handler for each record of a batch, until one fails or the monotonic time `end` has come."""
         calls = self._call_handler(batch, end)
         if self.on_loop:
             self.context.copy().run(self.on_loop, calls).result()
@@ -163,7 +168,7 @@ class Job:
         return None if self.halted and isinstance(batch.failure, CancelledError) else batch.failure
 
     async def _call_handler(self, batch: HandlerBatch, end: float) -> None:
-        """This is a coroutine so that asyncio can run a whole turn on its loop, with one change of threads."""
+        """Is a coroutine so that asyncio can run a whole batch on its loop, with only one switch between threads."""
         lease, began = batch.page.lease, time.monotonic()
         for record in decode(batch.page.records, lease.partition, self.options.raw):
             if (

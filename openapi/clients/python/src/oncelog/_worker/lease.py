@@ -12,30 +12,33 @@ Stored = dict[str, Any]  #: a record as the server has sent it
 
 MAX_PAGE_AGE = 1.0  # seconds; a record from an older page may have been erased since
 
-#: The answers that show that a topic is not the one that was claimed, after a deletion or a restore.
+#: The error codes that show that a topic is no longer the one that was claimed, as after a deletion or a restore.
 REPLACED = ("position-lost", "unknown-topic", "topic-deleting", "unknown-partition", "offset-out-of-range")
 
 
 @dataclass(eq=False)
 class PartitionLease:
+    """A worker's exclusive right to handle a partition and to commit there, until the lease expires."""
+
     member: str
     partition: int
     generation: int
     ttl: float  # seconds
-    cursor: str | None  # of the furthest read, by which the server notices lost records; before 0.8 it gave none
-    read_to: int  # the end of that read
-    done: str  # the later offsets that were done when it was claimed
-    position: int  # the last that the server has confirmed
+    # The cursor of the furthest read, with which the server notices lost records. Servers before 0.8 give none.
+    cursor: str | None
+    read_to: int  # the offset at which that read ended
+    done: str  # the ranges after the position that were already done when the partition was claimed
+    position: int  # the last position that the server has confirmed
     is_shared: bool = False  # its claim got other leases too, under the same member name
     # An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that
     # the server fences the lease if a rollback has lost that transaction.
     after: int | None = None
-    confirmed: frozenset[Range] = frozenset()  # the ranges of the last commit
+    confirmed: frozenset[Range] = frozenset()  # the finished ranges that the last commit has stored
     renewed: float = field(default_factory=lambda: time.monotonic())  # when that commit was sent
     lost: BaseException | None = None  # why another worker has the partition, or may have it
 
     def age(self) -> float:
-        """Returns the part of the lease that has passed since its renewal."""
+        """Returns the fraction of the lease's duration that has passed since its renewal."""
         return (time.monotonic() - self.renewed) / self.ttl
 
     def is_overdue(self) -> bool:
@@ -50,13 +53,13 @@ class RecordPage:
     records: list[Stored]
     end: int  # the position after them
     is_last: bool = False  # the partition seems to have no more for now
-    closed: bool = False  # nor will it ever have more
-    earliest: int | None = None  # instead of records: retention has deleted all before this offset
+    closed: bool = False  # the topic is closed, so the partition will never have more
+    earliest: int | None = None  # set instead of `records` if retention has deleted everything before this offset
     arrived: float = field(default_factory=lambda: time.monotonic())
 
     def is_fresh(self) -> bool:
         return time.monotonic() < self.arrived + MAX_PAGE_AGE
 
     def position(self, done: int) -> int:
-        """Returns the offset to commit when so many of the records are done."""
+        """Returns the offset to commit when the first `done` records are done."""
         return self.records[done]["offset"] if done < len(self.records) else self.end

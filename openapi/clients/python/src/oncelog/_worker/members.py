@@ -21,12 +21,14 @@ _MAX_RELEASED = 1_024  # generations in one request
 
 
 class MemberNames:
-    """The names of one worker, and the leases that it has yet to release. Any thread may call it.
+    """The member names of one worker, and the leases that it has yet to release. Any thread may call it.
 
     A claim ends all leases of its name, so a name claims again only after the worker has finished with all of them.
-    Leases are released by generation if the server can do that, and otherwise by name. A name that has been released
-    is not used again, so a release that arrives late cannot end a newer lease. The names of an earlier process are the
-    exception: a restarted worker releases them, waits for the responses, and then claims under the same names.
+    Leases are released by generation if the server can do that, and otherwise by name.
+
+    A name that has been released is not used again, so a release that arrives late cannot end a newer lease. The names
+    of an earlier process are the exception. A restarted worker releases them, waits for the responses, and then claims
+    under the same names.
     """
 
     def __init__(self, worker: str, policy: ClaimPolicy, send_release: Callable[[dict[str, Any]], None]) -> None:
@@ -35,7 +37,7 @@ class MemberNames:
         self._numbers = count()
         self._claimant: str | None = None  # the name of the current claim, or of the last one if it got nothing
         self._has_claimed = False
-        self._lease_counts: Counter[str] = Counter()  # by name, of the leases that the worker still uses
+        self._lease_counts: Counter[str] = Counter()  # how many leases of each name the worker still uses
         self._unused: list[str] = []  # names without such leases
         self._fenced: set[str] = set()  # names that have lost a lease, and so may hold others that are unknown
         self._ended: list[int] = []  # generations to release
@@ -96,7 +98,7 @@ class MemberNames:
                 self._requests.run(partial(self._release_generations, self.take_ended()))
 
     def fall_back_if_refused(self, error: Error) -> bool:
-        """Goes over to releasing by name if the error of a request with `release` may come from an older server."""
+        """Switches to releasing by name if the error of a request with `release` may come from an older server."""
         if error.retryable or error.problem.get("status") not in (400, 422, 501):
             return False
 
@@ -121,11 +123,12 @@ class MemberNames:
             return [self._retire(name) for name in holders - in_use]
 
     def end_waiting_claim(self) -> None:
+        """Makes a claim that is waiting for records return, by releasing its name."""
         if member := self._claimant:
             self._release_name(member)
 
     def release_all(self) -> list[Future[Any]]:
-        """Releases by name after the last lease, which covers unknown leases too. Returns all requests in flight."""
+        """Releases all names at the end, which also ends any unknown leases. Returns all requests in flight."""
         with self._lock:
             self._retire_unused()
             if self._claimant:
@@ -147,7 +150,7 @@ class MemberNames:
             self._send_release({"member": member})
 
     def _release_generations(self, generations: list[int]) -> None:
-        """Uses a name that never claims, because the request also ends all leases of its own name."""
+        """Releases leases under a name that never claims, because the request also ends all leases of its own name."""
         try:
             self._send_release({"member": f"{self._worker}.r", "release": generations})
         except Error as error:

@@ -10,7 +10,7 @@ from .lease import RecordPage
 
 
 class PageLimits:
-    """The workers of a job share it. Only the holder of a partition uses its entry, so it needs no lock."""
+    """The page limits of a job. It needs no lock, because only the worker that holds a partition uses its entry."""
 
     def __init__(self) -> None:
         self._limits: dict[int, int] = {}  # records, by partition

@@ -2,6 +2,9 @@
 
 One thread makes all decisions, and never waits for the server or a handler. Requests and calls run elsewhere, and
 report back through its inbox.
+
+The worker has `concurrency` permits, and each call of the handler needs one. To hand a busy partition over, the worker
+drains it: it starts no more calls there, commits the running ones when they end, and then releases the partition.
 """
 
 from __future__ import annotations
@@ -30,32 +33,35 @@ from .window import may_retry
 
 _T = TypeVar("_T")
 
-_TIME_SLICE = 10.0  # seconds after which other partitions, and other programs, get their turn
+_TIME_SLICE = 10.0  # seconds after which a busy partition may be drained, for other partitions and programs
 _MIN_DRAIN = 1.0  # seconds
-_COMMIT_PAUSE = 0.1  # seconds from the end of a commit to the next, in which claims get their turn on Kafka
-_BUSY_CLAIM_WAIT_MS = 1_000  # a longer claim could bring a partition when no place is free any more
+_COMMIT_PAUSE = 0.1  # seconds between two commits, in which a gateway to Kafka can serve claims
+_BUSY_CLAIM_WAIT_MS = 1_000  # a claim that waits longer could bring a partition when no permit is free any more
 _BRIEF_CALL = 0.02  # seconds; commits do not wait for a call that has taken longer
-_MAX_FULL_STEP_DELAY = 0.125  # seconds for which brief calls may put off commits, reads and claims
+_MAX_FULL_STEP_DELAY = 0.125  # seconds for which brief calls may delay commits, reads and claims
 _TIMED_CALLS = 32
 _MAX_PAGE = 1_000  # records
 
-_OrderingKey = tuple[int, str | bytes | int]  # a partition, and a record key or else an offset
+# Two calls with the same ordering key must not run at once. It is a partition with a record key, or with the offset of
+# a record that has no key.
+_OrderingKey = tuple[int, str | bytes | int]
 
 
 @dataclass
 class _Call:
     is_retry: bool
     began: float
-    waiting: list[tuple[PoolPartition, int]] = field(default_factory=list)  # records of later leases that need its slot
+    # The records of later leases that wait for this call, because they have the same ordering key.
+    waiting: list[tuple[PoolPartition, int]] = field(default_factory=list)
 
 
 class PoolDispatcher:
-    """Keeps up to `concurrency` calls of the handler under way, across the partitions that it claims."""
+    """Keeps up to `concurrency` calls of the handler running, across the partitions that it claims."""
 
     def __init__(self, job: Job, claims: Claims) -> None:
         self._job, self._claims, self._permits = job, claims, job.options.concurrency
         self._partitions: list[PoolPartition] = []
-        self._calls: dict[_OrderingKey, _Call] = {}  # also those whose lease is lost
+        self._calls: dict[_OrderingKey, _Call] = {}  # the running calls, including those whose lease is lost
         self._durations: deque[float] = deque([0], maxlen=_TIMED_CALLS)
         self._inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._page_size = min(job.options.max_records, _MAX_PAGE)
@@ -64,8 +70,8 @@ class PoolDispatcher:
         self._commit_at = 0.0
         self._last_call = time.monotonic()
         self._last_full_step = -math.inf  # when a step last went on to commits, reads and claims
-        self._full_since = math.inf  # since then a ready record has waited for a place
-        self._spared_at = -math.inf  # when a drain last began before the end of a turn
+        self._full_since = math.inf  # since when a ready record has been waiting for a permit
+        self._spared_at = -math.inf  # when a drain last began before the end of its partition's time slice
         self._error: BaseException | None = None
 
     def run(self) -> None:
@@ -83,7 +89,7 @@ class PoolDispatcher:
             raise self._error
 
     def _run_callback(self, callback: Callable[[], None]) -> None:
-        """After an error, the worker still waits for its calls and commits them."""
+        """Runs a callback from the inbox. An error stops the worker, which still finishes and commits its calls."""
         try:
             callback()
         except BaseException as error:
@@ -118,8 +124,8 @@ class PoolDispatcher:
     def _continue_fast_calls(self) -> bool:
         """Starts a fast handler's next calls. Returns whether the rest of the step should wait for them.
 
-        A commit after the first few calls of a wide claim would make all other partitions wait for a second write
-        before their release. Checking hundreds of partitions after every few calls also costs more than the calls.
+        After a claim for many partitions, an early commit would make all the others wait for a second write before
+        their release. Checking hundreds of partitions after every few calls would also cost more than the calls.
         """
         now = time.monotonic()
         is_full_step_due = self._job.halted or now > self._last_full_step + _MAX_FULL_STEP_DELAY
@@ -130,7 +136,7 @@ class PoolDispatcher:
         return any(now < call.began + _BRIEF_CALL for call in self._calls.values())
 
     def _start_calls(self) -> int:
-        """Returns how many places are still free."""
+        """Starts all calls that can start. Returns how many permits are still free."""
         free_permits = self._fill_permits()
         for partition in self._partitions:
             for record, is_retry in partition.startable():
@@ -138,7 +144,7 @@ class PoolDispatcher:
         return free_permits
 
     def _drain_or_release(self, partition: PoolPartition) -> None:
-        """Decides whether a partition is to be given back, and does that once its calls are committed."""
+        """Starts or cancels the drain of a partition, and releases the partition once its calls are committed."""
         now = time.monotonic()
         if partition.lease.lost or self._job.halted:
             partition.draining_since = now
@@ -164,7 +170,11 @@ class PoolDispatcher:
             )
 
     def _drains_early(self, partition: PoolPartition, now: float) -> bool:
-        """Tells whether a partition that was claimed together with others should go before the end of its turn."""
+        """Tells whether a partition that was claimed with others should be drained before its time slice ends.
+
+        That is the case if other partitions can only be released together with it, unless it has a slow call. It is
+        also the case if the partition has waited too long for a permit.
+        """
         if self._claims.blocks_releases(partition.lease):
             return now < next(iter(partition.calls.values()), now) + _MIN_DRAIN
         if (
@@ -174,13 +184,13 @@ class PoolDispatcher:
         ):
             return False
 
-        # It was claimed for a faster handler, and now waits for a place.
+        # The partition was claimed when the handler was faster, and is now waiting for a permit.
         return partition.first_call_at > now or now > self._last_call + BUSY_AFTER
 
     def _can_spare(self, partition: PoolPartition, now: float) -> bool:
-        """Tells whether a partition that was claimed with others should be drained before its turn ends.
+        """Tells whether a partition that was claimed with others should be drained because there is enough other work.
 
-        That is so if it waits for a place, while the other waiting partitions have two records for each place.
+        That is the case if it waits for a permit, while the other waiting partitions have two records for each permit.
         """
         is_candidate = partition.lease.is_shared and now > max(self._full_since, partition.slice_began + BUSY_AFTER)
         if not (is_candidate and self._claims.policy.shares_backlog_early() and partition.can_start(False)):
@@ -190,6 +200,7 @@ class PoolDispatcher:
         return sum(len(other.window) for other in waiting) >= 2 * self._permits
 
     def _keeps(self, idle: PoolPartition, now: float) -> bool:
+        """Tells whether to keep an idle partition, and wait there for its next records."""
         if idle.closed or not self._claims.may_keep(idle.lease):
             return False
 
@@ -201,11 +212,14 @@ class PoolDispatcher:
         return is_wanted and not is_spare
 
     def _may_drain(self, partition: PoolPartition, now: float) -> bool:
-        """Tells whether a partition that has had its turn may stop starting calls, so that it can be given back.
+        """Tells whether a partition may stop starting calls, so that it can be released.
 
-        A drain stalls all keys of the partition, so it needs other work, and never waits for a slow call. A partition
-        that has records and no holder is claimed within a turn, and is then such work. A partition with a failing
-        record or a long run stays, because its next holder would count the attempts, or read the run, from the start.
+        A drain stalls all keys of the partition. It therefore happens only if the worker has other work, and never
+        waits for a slow call. A partition that has records and no holder is claimed within one time slice, and then
+        counts as other work.
+
+        A partition with a failing record, or with a long run of one key, is not drained. Its next holder would have to
+        count the attempts, or read the run, from the start.
         """
         if partition.window.failing or partition.is_reading_past_a_run():
             return False
@@ -216,14 +230,14 @@ class PoolDispatcher:
         return now < since + max(_MIN_DRAIN, 2 * median(self._durations))
 
     def _fill_permits(self) -> int:
-        """Gives each free place to the partition that has the fewest. Returns how many are still free."""
+        """Gives each free permit to the partition that has the fewest. Returns how many are still free."""
         awaiting_content = [
             is_retry for partition in self._partitions for is_retry in partition.awaiting_content.values()
         ]
         free = self._permits - len(self._calls) - len(awaiting_content)
         retrying = sum(awaiting_content) + sum([call.is_retry for call in self._calls.values()])
 
-        # Searching hundreds of partitions again for each place would take longer than a fast handler's call.
+        # This is a heap, because searching hundreds of partitions for each permit would take longer than a fast call.
         candidates = [
             (partition.permits(), i, partition)
             for i, partition in enumerate(self._partitions)
@@ -247,13 +261,17 @@ class PoolDispatcher:
         return free
 
     def _wants_claim(self, has_permit: bool) -> bool:
-        """Claims if a place is free, and once a turn. While claims find work, it fills each place with a partition."""
+        """Tells whether to claim now.
+
+        The worker claims if a permit is free, and at least once in each time slice. While claims find work, it also
+        continues until it has a busy partition for each permit.
+        """
         if self._claiming or self._claims.is_over():
             return False
         if has_permit or time.monotonic() > self._claimed_at + _TIME_SLICE:
             return True
         if time.monotonic() < self._spared_at + _MIN_DRAIN:
-            return False  # the claim would take back the partitions that it releases
+            return False  # the claim would take back the partitions that are being handed over
         return self._claim_had_work and sum(not partition.is_idle() for partition in self._partitions) < self._permits
 
     def _claim(self, free_permits: int) -> None:
@@ -274,6 +292,8 @@ class PoolDispatcher:
         self._when_done(self._job.start(partial(self._claims.claim, self._page_size, wait_ms, free_permits)), claimed)
 
     def _read(self, partition: PoolPartition, has_permit: bool) -> None:
+        """Starts the reads that a partition needs: its next page, and refetches of records that are not cached."""
+
         def add_next_page(future: Future[RecordPage | None]) -> None:
             partition.is_reading_next_page = False
             if page := self._page_of(partition, future):
@@ -306,7 +326,7 @@ class PoolDispatcher:
         return page
 
     def _call(self, partition: PoolPartition, record: Stored, is_retry: bool) -> None:
-        """Hands a record to the handler, unless a call under a lease that is lost still has its key."""
+        """Starts a call of the handler, unless one under a lost lease is still running with the same ordering key."""
         offset, key = record["offset"], key_of(record)
         ordering_key = partition.lease.partition, offset if key is None else key
         if old := self._calls.get(ordering_key):
@@ -341,11 +361,11 @@ class PoolDispatcher:
                 )
             else:
                 partition.retry(offset, delay, lifts_brake=job.producer_error(failure) is not None)
-        else:  # the partition is being left, or the call has raised something like SystemExit
+        else:  # the call was skipped because the work has ended, or it raised something like SystemExit
             running.result()
 
     def _commit(self) -> None:
-        """Commits all partitions with one request, and then stores the letters that are due."""
+        """Commits all partitions with one request, and then stores the dead letters that are due."""
 
         def is_urgent(partition: PoolPartition) -> bool:
             return bool(partition.dead_letters) or (
@@ -381,7 +401,7 @@ class PoolDispatcher:
                 if dead_letter in stored:
                     partition.window.give_up(dead_letter.offset)
                     partition.changed = True
-                else:  # if it has been erased, the read before its next attempt shows that
+                else:  # if the record has been erased, the refetch before its next attempt shows that
                     partition.retry(
                         dead_letter.offset, self._job.delay_after(partition.window.failures(dead_letter.offset))
                     )

@@ -1,4 +1,4 @@
-"""One partition of a worker with `concurrency`: what to read, start and commit next. It makes no request itself."""
+"""Decides what a worker with `concurrency` reads, starts and commits next in one partition. It makes no requests."""
 
 from __future__ import annotations
 
@@ -15,35 +15,39 @@ from .window import Progress, Window
 
 _MAX_CACHED = 4_000  # records in memory
 _MIN_PAGE, _MIN_REFETCH = 100, 8  # records
-_WARY_PAUSE = 1 / 16  # seconds between reads that only look for the newest record; a page has up to 1 MiB
-_BRAKED_PAUSE = 1.0  # seconds between attempts
-_MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0  # seconds between commits, each of which makes the server rewrite them
+# Seconds between the reads of a wary window, which only look for the newest record. A page has up to 1 MiB.
+_WARY_PAUSE = 1 / 16
+_BRAKED_PAUSE = 1.0  # seconds between attempts while the window is braked
+# With more ranges than this, commits are this many seconds apart, because each makes the server rewrite all ranges.
+_MANY_RANGES, _MANY_RANGES_PAUSE = 500, 4.0
 
 
 class PoolPartition:
-    """The window of a lease, and the times and records that go with it. Only one thread may use it."""
+    """The window of a lease, with its cached records and its timers. Only one thread may use it."""
 
     def __init__(self, page: RecordPage, max_ranges: int, assumes_end: bool) -> None:
         """With `assumes_end`, no read has to confirm that the claim's page has reached the end of the partition."""
         self.lease = page.lease
         self.window = Window(self.lease.position, parse_ranges(self.lease.done), max_ranges)
-        self.calls: dict[int, float] = {}  # the offsets that the handler has now, and since when, oldest first
-        self.awaiting_content: dict[
-            int, bool
-        ] = {}  # those that have a place but no content yet, and whether they are retries
-        self.dead_letters: dict[int, DeadLetter] = {}  # those to give up
+        self.calls: dict[int, float] = {}  # the start time of each running call, by offset, oldest first
+        # The offsets that have a permit but whose call has not started, and whether each is a retry.
+        self.awaiting_content: dict[int, bool] = {}
+        self.dead_letters: dict[int, DeadLetter] = {}  # the dead letters that have yet to be stored, by offset
         self.is_reading_next_page = False
         self.refetching: list[range] = []
         self.at_end = False  # the last page has reached the end of the partition
-        self.closed = False  # and its topic is closed
+        self.closed = False  # the last page has reached the end, and the topic is closed
         self.slice_began = time.monotonic()
-        self.first_call_at = math.inf  # when its first record got a place
-        self.draining_since: float | None = None  # from then on it starts nothing more
-        self.committed = self.window.progress() if page.records else None  # None: it has begun with a hole
-        self.changed = True  # its progress may differ from that
-        self._cache: OrderedDict[int, tuple[float, Stored]] = OrderedDict()  # by offset, with their arrival
-        self._retries: list[tuple[float, int, bool]] = []  # a heap of times, with the arguments of `retry`
-        self._starts = 0  # since it last read records again
+        self.first_call_at = math.inf  # when its first record got a permit
+        self.draining_since: float | None = None  # while it is set, no more calls start
+        # The progress that was last committed. It is None at first if the claim brought no records, as when they were
+        # erased.
+        self.committed = self.window.progress() if page.records else None
+        self.changed = True  # the progress may differ from `committed`
+        # Records with their time of arrival, by offset.
+        self._cache: OrderedDict[int, tuple[float, Stored]] = OrderedDict()
+        self._retries: list[tuple[float, int, bool]] = []  # a heap of due times, each with an offset and `lifts_brake`
+        self._starts = 0  # calls that have started since the last refetch
         self._braked_until = self._commit_at = self._read_at = -math.inf
         self._add(page)
         if assumes_end:
@@ -56,10 +60,11 @@ class PoolPartition:
         return self.at_end and not self.window
 
     def is_reading_past_a_run(self) -> bool:
+        """Tells whether all records read so far wait for their keys, so that the worker reads on to find other keys."""
         return not self.at_end and not self.window.untried() and self.window.room() > 0
 
     def next_read(self, permits: int, has_permit: bool, max_records: int) -> int:
-        """Returns how many records to read on, or 0. In a backlog, it reads ahead until each place could start one.
+        """Returns how many records to read next, or 0. In a backlog, it reads until each permit could start a record.
 
         At the end of the partition, it reads only once no record waits. Otherwise a worker that has fallen behind would
         start a long poll in each of hundreds of partitions, and the cost of those requests would keep it behind.
@@ -75,9 +80,10 @@ class PoolPartition:
         return min(max_records, max(room, _MIN_PAGE))
 
     def next_refetch(self, max_records: int) -> range | None:
-        """Returns offsets to read again, because a record has a place but its page is too old.
+        """Returns offsets to refetch, because a record has a permit but is no longer in the cache.
 
-        Starts may follow each other or be scattered, so the length depends on how many the last such read has served.
+        The next calls may be for neighbouring offsets or for scattered ones. So the length of the range depends on how
+        many calls the last refetch has served.
         """
         for offset in self.awaiting_content:
             if not any(offset in wanted for wanted in self.refetching):
@@ -86,7 +92,7 @@ class PoolPartition:
         return None
 
     def add_next_page(self, page: RecordPage) -> None:
-        """Takes the next page of the partition, as far as the window has room."""
+        """Adds the next page of the partition, as far as it fits into the window."""
         if self.is_idle():
             self.slice_began = time.monotonic()
         self._add(page)
@@ -104,21 +110,21 @@ class PoolPartition:
         self._add_to_cache(page)
 
     def add_refetched_page(self, first: int, page: RecordPage) -> None:
-        """Takes a page of records that were read before. Those that it has gone past without them are erased."""
+        """Adds a refetched page to the cache. An offset that the page covers without a record has been erased."""
         self._add_to_cache(page)
         for offset in (*(record["offset"] for record in page.records), page.end):
             self._finish_missing(first, offset)
             first = offset + 1
 
     def trim(self, earliest: int) -> int:
-        """Goes on at the first record that retention has kept. Returns how many the handler will not get."""
+        """Continues at the first record that retention has kept. Returns how many records the handler will not get."""
         lost = self._finish_missing(self.window.position(), earliest) + self.window.unread_before(earliest)
         self.window.pass_to(earliest)
         self.changed = True
         return lost
 
     def _finish_missing(self, first: int, end: int) -> int:
-        """Finishes records that are gone, and counts them. Those behind a call in its run are found later."""
+        """Finishes records that are gone, and counts them. Those that wait behind a running call are found later."""
         gone = 0
         for offset in range(first, min(end, self.window.next)):
             if (
@@ -138,7 +144,7 @@ class PoolPartition:
             self._cache.popitem(last=False)
 
     def tick(self) -> None:
-        """Drops old records, and ends the delays that are over."""
+        """Drops old records from the cache, and wakes the retries that are due."""
         now = time.monotonic()
         while self._cache and now - next(iter(self._cache.values()))[0] > MAX_PAGE_AGE:
             self._cache.popitem(last=False)
@@ -153,7 +159,7 @@ class PoolPartition:
         return self.draining_since is None and not is_braked and self.window.can_take(may_retry)
 
     def acquire_permit(self, may_retry: bool) -> bool:
-        """Gives the next record a place, after `can_start`. Returns whether it is a retry."""
+        """Gives the next record a permit. Call it after `can_start`. Returns whether the record is a retry."""
         taken = self.window.take(may_retry)
         assert taken
         offset, self.awaiting_content[offset] = taken
@@ -162,7 +168,7 @@ class PoolPartition:
         return taken[1]
 
     def startable(self) -> list[tuple[Stored, bool]]:
-        """Takes the records that have a place and fresh content, and tells of each whether it is a retry."""
+        """Takes the records that have a permit and are freshly cached. With each, it returns whether it is a retry."""
         if not self.awaiting_content:
             return []
 
@@ -174,10 +180,10 @@ class PoolPartition:
         return [(self._cache[offset][1], self.awaiting_content.pop(offset)) for offset in ready]
 
     def retry(self, offset: int, delay: float, lifts_brake: bool = False) -> None:
-        """Schedules an attempt. The record is read again first: it may be gone, or the handler may have changed it.
+        """Schedules a retry. The record is refetched first, since it may be gone, or the handler may have changed it.
 
-        A braked window tries all untried records before any retry, one a second. A fenced worker stops only at a retry,
-        so without `lifts_brake` it would keep a partition with a backlog for many minutes.
+        A braked window tries all untried records, one a second, before any retry. A worker whose producer is fenced
+        stops only at a retry, so without `lifts_brake` it would keep a partition with a backlog for many minutes.
         """
         self._cache.pop(offset, None)
         heappush(self._retries, (time.monotonic() + delay, offset, lifts_brake))

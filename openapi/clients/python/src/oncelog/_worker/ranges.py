@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-Range = tuple[int, int]  #: the first offset and the last
+Range = tuple[int, int]  #: the first and the last offset, both included
 
 
 def parse_ranges(text: str) -> list[Range]:

@@ -17,20 +17,21 @@ from .lease import PartitionLease
 from .window import Progress
 
 _MAX_DESTINATIONS = 100  # partitions that one transaction may append to
-_MAX_BYTES = 800 << 10  # of a transaction's results; leaves room for its commits within nginx's default limit of 1 MiB
+# Limits a transaction's results. It leaves space for the commits within nginx's default body limit of 1 MiB.
+_MAX_BYTES = 800 << 10
 _TOPIC_GONE = ("unknown-topic", "topic-deleting", "topic-closed")
 
 _Sizes = Counter[tuple[str, int]]  # bytes of results, by topic and partition
 
 
 class _Part(NamedTuple):
-    """Consecutive records of a turn that are committed together."""
+    """Consecutive records of a batch that are committed together."""
 
     batch: HandlerBatch
-    results: list[list[Outgoing]]  # of each record
+    results: list[list[Outgoing]]  # one list for each record
 
     def position(self) -> int:
-        """Returns the offset to commit. The turn's earlier parts must have been committed."""
+        """Returns the offset to commit. The batch's earlier parts must have been committed."""
         return self.batch.page.position(len(self.results))
 
     def records(self) -> list[Outgoing]:
@@ -38,17 +39,18 @@ class _Part(NamedTuple):
 
 
 class RoundCommit:
+    """Commits the batches of one round. It splits them into several transactions if it has to."""
+
     def __init__(self, job: Job, commits: Commits) -> None:
         self._job, self._commits = job, commits
-        self._refused: set[HandlerBatch] = (
-            set()
-        )  # their later parts must not be committed, or a record would be skipped
+        # Batches with a refused record. Their later parts must not be committed, or that record would be skipped.
+        self._refused: set[HandlerBatch] = set()
 
     def store(self, batches: list[HandlerBatch]) -> None:
         """Commits the records that are done, with their results, and removes them from their pages.
 
-        If the server refuses the results of a single record, that becomes the failure of its turn where dead letters
-        are kept. Otherwise no retry could help, and the refusal is raised.
+        If the server refuses the results of a single record, and the worker has a dead-letter topic, the refusal
+        becomes the failure of that record's batch. Without such a topic it is raised, because no retry could help.
         """
         fetched = {batch: len(batch.page.records) for batch in batches}
         self._store_parts([_Part(batch, batch.results) for batch in batches if batch.results or not batch.page.records])
@@ -67,13 +69,13 @@ class RoundCommit:
                 self._store_or_halve(transaction)
 
     def store_dead_letter(self, batch: HandlerBatch, dead_letter: DeadLetter) -> None:
-        """Commits the first record of the turn's page with its dead letter."""
+        """Commits the first record of the batch's page together with its dead letter."""
         store_first_accepted_variant(dead_letter.variants, lambda variant: self._commit([_Part(batch, [[variant]])]))
         if _is_committed(batch.page.lease, dead_letter.offset):
             dead_letter.log_stored()
 
     def _split_at_limits(self, parts: list[_Part]) -> Iterator[list[_Part]]:
-        """Splits beforehand, because a transaction that is refused fails the server's health check."""
+        """Yields transactions that stay within the server's limits. A refused one would fail its health check."""
         records = [record for part in parts for record in part.records()]
         metadata = {topic: self._metadata_of(topic) for topic in {record.topic for record in records}}
         if _fits_however_routed(records, metadata):
@@ -93,7 +95,7 @@ class RoundCommit:
         yield transaction
 
     def _metadata_of(self, topic: str) -> TopicMetadata:
-        with suppress(Error):  # the transaction fails in the same way, and shows which record is the cause
+        with suppress(Error):  # the transaction will fail in the same way, and show which record is the cause
             return self._job.writer.metadata_of(topic, self._job.is_past_stop_timeout)
         return TopicMetadata(partitions=1, max_batch_bytes=_MAX_BYTES, valid_until=0)
 
@@ -126,14 +128,18 @@ class RoundCommit:
 
 
 def _is_committed(lease: PartitionLease, offset: int) -> bool:
-    """If the server has forgotten a transaction, it refuses the retry, but its position shows that it is stored."""
+    """Tells whether the record at an offset is committed.
+
+    The server refuses the retry of a transaction that it has forgotten, but the position in its error shows whether the
+    transaction was stored.
+    """
     if isinstance(lease.lost, Error) and lease.lost.code == "offset-behind":
         return bool(lease.lost.problem.get("nextOffset") == offset + 1)
     return lease.position > offset
 
 
 def _fits_however_routed(records: list[Outgoing], metadata: dict[str, TopicMetadata]) -> bool:
-    """Saves hashing each record key in the usual case of small results for few partitions."""
+    """Tells whether the results fit into one transaction whatever their partitions, which saves hashing their keys."""
     size = sum(len(record.json) for record in records)
     is_small = size <= _MAX_BYTES and all(size <= topic.max_batch_bytes for topic in metadata.values())
     return is_small and sum(topic.partitions for topic in metadata.values()) <= _MAX_DESTINATIONS
@@ -154,7 +160,7 @@ def _fits(used: _Sizes, needed: _Sizes, metadata: dict[str, TopicMetadata]) -> b
 
 
 def _halves(parts: list[_Part]) -> list[list[_Part]]:
-    """Returns nothing for a single record."""
+    """Splits a transaction in two. Returns an empty list if it has only one record."""
     if half := len(parts) // 2:
         return [parts[:half], parts[half:]]
 
@@ -165,5 +171,9 @@ def _halves(parts: list[_Part]) -> list[list[_Part]]:
 
 
 def _blames_results(error: Error) -> bool:
-    """A missing topic that is blamed on a commit is the worker's input, so no other record would fare better."""
+    """Tells whether an error is caused by a record's results.
+
+    A missing topic does not count if the error points to a commit. That topic is the worker's input, so every other
+    record would fail too.
+    """
     return blames_content(error) or (error.code in _TOPIC_GONE and blamed_commit(error) is None)

@@ -1,9 +1,9 @@
 """The loop of a worker that handles one record at a time.
 
-It works in rounds: it calls the handler for the pages that have arrived, and commits them all with one request. A
-partition that has caught up is kept if the claim policy allows it, and a thread waits there for its next page. A
-partition with a backlog is given back after each round, and so are all while the handler is slow, so that other
-programs get their share.
+It works in rounds. In each, it calls the handler for the pages that have arrived, and commits them all with one
+request. A partition that has caught up is kept if the claim policy allows it, and a thread waits there for its next
+page. A partition with a backlog is released after each round, so that other programs can take it. While the handler is
+slow, all partitions are released after each round.
 
 Pages wait in one queue, whether they come from a claim, a kept partition or a retry, so none can starve the others.
 The thread that calls the handler makes no request itself.
@@ -40,22 +40,23 @@ class _Retry:
 
 
 class SerialDispatcher:
+    """Runs the rounds of one worker. Its requests, and the thread that renews leases, also call its methods."""
+
     def __init__(self, job: Job, claims: Claims) -> None:
         self._job, self._claims = job, claims
         self._claiming: Future[None] | None = None
-        self._claim_ends = 0.0  # when the server stops waiting for a partition
-        self._requests: list[Future[None]] = []  # the last that the loop has waited for
+        self._claim_ends = 0.0  # when the current claim stops waiting for a partition
+        self._requests: list[Future[None]] = []  # the requests that the loop has last waited for
         self._retries: dict[PartitionLease, _Retry] = {}
-        self._limit = job.options.max_records  # of the next page
+        self._limit = job.options.max_records  # the most records in the next page
         self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self._lock = threading.RLock()  # of the next three
-        self._pages: deque[RecordPage] = deque()  # that wait for the handler
-        self._kept: set[PartitionLease] = set()  # that wait for their next page
-        self._batches: list[
-            HandlerBatch
-        ] = []  # of this round, whose commit has not begun; the handler is at the last one
-        self._early_commit: Future[None] | None = None  # of the turns before a slow call
-        self._calling_since = self._batch_since = math.inf  # when the handler began this round, and its last turn
+        self._lock = threading.RLock()  # guards the next three fields
+        self._pages: deque[RecordPage] = deque()  # pages that wait for the handler
+        self._kept: set[PartitionLease] = set()  # partitions that are kept, and wait for their next page
+        # This round's batches whose commit has not begun. The handler is working on the last one.
+        self._batches: list[HandlerBatch] = []
+        self._early_commit: Future[None] | None = None  # commits the batches that came before a slow call
+        self._calling_since = self._batch_since = math.inf  # when the handler began this round, and its last batch
         self._last_round, self._was_quick = time.monotonic(), False
         claims.on_tick = self._release_if_busy
 
@@ -101,7 +102,7 @@ class SerialDispatcher:
             self._claims.send_releases()
 
     def _queue_retries(self) -> None:
-        """Retries and claims take turns. Otherwise slow retries would leave no time for any other partition."""
+        """Queues the retries that are due. They alternate with claims, or they could starve other partitions."""
         now = time.monotonic()
         with self._lock:
             is_claim_due = self._claiming and self._claim_ends <= now
@@ -112,7 +113,7 @@ class SerialDispatcher:
         return page.lease in self._retries
 
     def _may_claim(self) -> bool:
-        """A worker claims unless a backlog or a retry waits for its handler.
+        """Tells whether to claim now. A worker does not claim while a backlog or a retry waits for its handler.
 
         If it keeps no partitions, it first handles all pages, because each claim could add hundreds more.
         """
@@ -130,10 +131,10 @@ class SerialDispatcher:
             self._claiming.add_done_callback(lambda _: self._wakeups.put(None))
 
     def _claim_while_quick(self) -> None:
-        """Gathers the partitions that are nearly caught up, without waiting for a round's commit after each.
+        """Claims one nearly caught-up partition after another, without waiting for a round's commit in between.
 
-        It ends at a claim that brings several. After a crash, the server hands out the partitions in groups, and
-        gathering those into one round would let the same record crash them all again.
+        It stops at a claim that brings several partitions. After a crash, the server hands the partitions out in
+        groups. If those groups came together in one round, the same record would crash them all again.
         """
         while pages := self._claims.claim(self._limit, max(0, math.ceil((self._claim_ends - time.monotonic()) * 1000))):
             with self._lock:
@@ -147,7 +148,7 @@ class SerialDispatcher:
         return page.is_last and not page.closed and self._claims.may_keep(page.lease)
 
     def _await_next_page(self, lease: PartitionLease, offset: int) -> None:
-        """Waits for the next page of a kept partition, or gives it back once the worker has been idle for long."""
+        """Waits for the next page of a kept partition, or releases it once the worker has been idle for KEEP_TIME."""
         page = None
         try:
             while not page and lease in self._kept and (left := self._last_round + KEEP_TIME - time.monotonic()) > 0:
@@ -155,7 +156,7 @@ class SerialDispatcher:
                 if not page or page.earliest is not None or page.closed:
                     break
                 page = page if page.end > offset else None
-        finally:  # after an error, too: the claim that gets the partition next reports it
+        finally:  # an error is dropped, because the next claim of the partition reports it
             with self._lock:
                 if lease in self._kept and page and page.end > offset:
                     self._pages.append(page)
@@ -166,7 +167,7 @@ class SerialDispatcher:
             self._wakeups.put(None)
 
     def _release_if_busy(self) -> None:
-        """Gives back the partitions that a slow call keeps waiting, and commits those that came before it."""
+        """Releases the partitions that a slow call keeps waiting, and commits the batches before that call."""
         with self._lock:
             now = time.monotonic()
             if now > self._calling_since + BUSY_AFTER:
@@ -192,7 +193,7 @@ class SerialDispatcher:
             self._job.server.retry(self._claims.commits.renew_overdue, math.inf, self._job.stopped)
 
     def _refetch(self, page: RecordPage) -> None:
-        """No handler or dead letter may get a record that has been erased while its page waited."""
+        """Reads an old page again, so that no handler or dead letter gets a record that has been erased meanwhile."""
         now = self._claims.read(page.lease, page.position(0), max(len(page.records), 1), 0)
         if now and now.earliest is None:
             page.records = [record for record in now.records if record["offset"] < page.end]
@@ -204,11 +205,11 @@ class SerialDispatcher:
         if any(page.lease.is_overdue() for page in self._pages.copy()):
             self._wait_for(self._renew)
         self._wait_for(*(partial(self._refetch, page) for page in self._pages.copy() if not page.is_fresh()))
-        if not self._pages[0].is_fresh():  # it has waited for the reads of the others
+        if not self._pages[0].is_fresh():  # it has become old while the other pages were read
             self._wait_for(partial(self._refetch, self._pages[0]))
         try:
             self._call()
-        except BaseException:  # such as Ctrl-C: what is done is done
+        except BaseException:  # after Ctrl-C or the like, the finished calls are still committed
             self._job.halted = True
             self._wait_for(
                 partial(self._store, [HandlerBatch(batch.page, batch.results[:]) for batch in self._batches])
@@ -245,15 +246,15 @@ class SerialDispatcher:
         self._claims.policy.note_serial_pages(self._last_round, partitions)
 
     def _next_page(self, free_records: int) -> RecordPage | None:
-        """A retry joins no round: it may be slow again, and would hold up the commit of the others."""
+        """Takes the next page if it fits into this round. A retry never does, since it may delay the others' commit."""
         with self._lock:
             page = self._pages[0] if self._pages else None
             fits = page and len(page.records) <= free_records and page.is_fresh() and not self._is_retry(page)
             return self._pages.popleft() if fits else None
 
     def _end_round(self, batches: list[HandlerBatch]) -> None:
-        """Commits the turns, and claims the next partitions."""
-        if not self._was_quick:  # these were claimed for a handler that was faster
+        """Commits the round's batches, and claims the next partitions."""
+        if not self._was_quick:  # the waiting pages were claimed together when the handler was faster
             self._release(self._drop_pages(lambda lease: lease.is_shared))
 
         kept = set()
@@ -279,7 +280,7 @@ class SerialDispatcher:
                 self._claims.send_releases()
 
     def _finish(self, batches: list[HandlerBatch], kept: set[HandlerBatch]) -> None:
-        """Commits the turns. Then it keeps each partition, gives it back, or retries its record later."""
+        """Commits the batches. Then it keeps each partition, releases it, or schedules a retry of its failed record."""
         self._store(batches)
         for batch in batches:
             if not self._keep_or_retry(batch, batch in kept):
@@ -289,7 +290,7 @@ class SerialDispatcher:
         RoundCommit(self._job, self._claims.commits).store([batch for batch in batches if not batch.page.lease.lost])
 
     def _keep_or_retry(self, batch: HandlerBatch, may_keep: bool) -> bool:
-        """Lets a partition wait for a retry or its next page. Returns False if it is to be given back instead."""
+        """Lets a partition wait for a retry or for its next page. Returns False if it must be released instead."""
         page, lease, failure = batch.page, batch.page.lease, self._job.failure_of(batch)
         earlier = self._retries.pop(lease, None)
         if failure and not lease.lost:
@@ -302,10 +303,11 @@ class SerialDispatcher:
         return True
 
     def _retry_later(self, batch: HandlerBatch, failure: BaseException, attempt: int) -> bool:
-        """Counts a failure at the first record. Returns False if the record has become a dead letter instead."""
+        """Schedules a retry of the page's first record. Returns False if that has become a dead letter instead."""
         page, record = batch.page, batch.page.records[0]
         page.records, page.end, page.is_last = [record], record["offset"] + 1, False
-        page.arrived = -math.inf  # so it is read again: it may be gone, or the handler may have changed its value
+        # This forces a refetch, because the record may be gone by then, or the handler may have changed its value.
+        page.arrived = -math.inf
         delay = self._job.count_failure(page.lease, record, attempt, failure)
         if delay is None:
             dead_letter = self._job.dead_letter(page.lease, record, attempt, failure)

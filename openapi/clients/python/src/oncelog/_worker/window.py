@@ -2,6 +2,9 @@
 
 It is a port of the Go package store/window, which explains the rules, and passes the same cases. It has no threads,
 clock or I/O, and keeps no content of a record.
+
+A run is a range of consecutive offsets with one record key. A window is wary after a first attempt has failed, and
+braked after many have failed in a row, which works like an open circuit breaker.
 """
 
 from __future__ import annotations
@@ -15,13 +18,13 @@ from typing import Literal, NamedTuple
 
 from .ranges import Range
 
-_MAX_AHEAD = 1_000_000  # offsets after a position that it can store as done
-_BRAKE_AFTER = 10  # first attempts that fail with no success between
-_WARY_FOR = 10  # first attempts that must succeed after one has failed
+_MAX_AHEAD = 1_000_000  # the server can store offsets as done only up to this far after the position
+_BRAKE_AFTER = 10  # this many first attempts in a row must fail to brake the window
+_WARY_FOR = 10  # this many first attempts must succeed before the window is no longer wary
 
 
 class Progress(NamedTuple):
-    """What can be committed."""
+    """The state of a partition that can be committed."""
 
     position: int
     done: tuple[Range, ...] = ()  # the later offsets that are done
@@ -29,7 +32,7 @@ class Progress(NamedTuple):
 
 @dataclass(eq=False, slots=True)
 class _SameKeyRange:
-    """Open records with consecutive offsets and one key. The fields after `key` describe the first of them."""
+    """A run of open records with consecutive offsets and one key. The fields after `key` describe its first record."""
 
     first: int
     last: int
@@ -42,15 +45,15 @@ class _SameKeyRange:
 
 @dataclass(eq=False, slots=True)
 class _PerKeyQueue:
-    """A record key that has open records."""
+    """The open records that have one record key."""
 
     hashed: int  # two keys with one hash merely wait for each other
     runs: list[_SameKeyRange]
-    suspect: int = 0  # the `first_failed` of its first dead letter since its last success
+    suspect: int = 0  # the `first_failed` of the key's first dead letter since its last success, or 0
 
 
 def may_retry(retrying: int, permits: int) -> bool:
-    """Retries take at most half of the places, and at least one, so that failing records leave room for the others."""
+    """Tells whether another retry may start. Retries get only half of the permits, so that others are not starved."""
     return retrying < max(1, permits // 2)
 
 
@@ -58,21 +61,21 @@ class Window:
     """The open records of one partition under one lease. A record is open from `add` until `finish` or `give_up`."""
 
     def __init__(self, first: int, done: Iterable[Range], max_ranges: int) -> None:
-        self.next = first  #: where to read on; every offset before it is open or done
+        self.next = first  #: the next offset to read; every offset before it is open or done
         self.failing = 0  #: how many open records have failed
         self._size = max_ranges - 1  # at most one range follows each run, and a dead letter may add one
-        self._done_ahead = deque(done)  # the claim's ranges after `next`
+        self._done_ahead = deque(done)  # the ranges after `next` that were done when the partition was claimed
         self._after_gap = False  # no run has been opened since reading passed one of those ranges
         self._runs: OrderedDict[_SameKeyRange, None] = OrderedDict()  # ascending
         self._by_first: dict[int, _SameKeyRange] = {}
         self._keys: dict[int, _PerKeyQueue] = {}
         self._records = 0
-        # The ready records stand in two lines, each sorted by their failures and then their offsets.
+        # The ready records wait in two queues of (failures, offset), both in ascending order.
         self._untried: list[tuple[int, int]] = []
         self._retries: list[tuple[int, int]] = []
-        self._attempts = 0  # that have begun; each has its number
+        self._attempts = 0  # how many attempts have begun; this also numbers them
         self._accepted = 0  # the highest number of an accepted attempt
-        self._failed = 0  # first attempts since the last success
+        self._failed = 0  # first attempts that have failed since the last success
         self._wary = 0  # how many more first attempts must succeed
         self._took_newest = False
         self.pass_to(first)
@@ -98,11 +101,11 @@ class Window:
         return max(0, end - self.next) - sum(len(range(first, min(last + 1, end))) for first, last in self._done_ahead)
 
     def room(self) -> int:
-        """Returns how many more runs may fit. At 0, reading on is of no use."""
+        """Returns how many more runs may fit. If that is 0, reading more records is useless."""
         return self._free() if self._is_in_reach(self.next) else 0
 
     def _free(self) -> int:
-        """A run always fits after one of the claim's ranges, because it takes that range's place."""
+        """Returns how many more runs fit. One always fits after a range that was done, because it replaces it."""
         return max(self._size - len(self._runs) - len(self._done_ahead), 1 if self._after_gap or not self._runs else 0)
 
     def _is_in_reach(self, offset: int) -> bool:
@@ -111,7 +114,8 @@ class Window:
     def add(self, offset: int, key: str | bytes | None) -> bool:
         """Opens a record, unless it is open or done. Records must come in ascending order.
 
-        If it returns False, the record does not fit. The caller must then not pass it, which would count it as done.
+        If it returns False, the record does not fit. The caller must then not call `pass_to` with a later offset, which
+        would count the record as done.
         """
         if offset < self.next or (self._done_ahead and self._is_done_ahead(offset)):
             self.pass_to(offset + 1)
@@ -162,8 +166,9 @@ class Window:
     def take(self, may_retry: bool) -> tuple[int, bool] | None:
         """Returns the record that starts next, and whether it has failed before.
 
-        Retries go first, and then the oldest untried record. After a first attempt has failed, the oldest and the
-        newest take turns, so that new records pass a burst of failing ones. While braked, the newest goes before all.
+        Retries go first, and then the oldest untried record. While the window is wary, the oldest and the newest
+        alternate, so that new records get past a burst of failing ones. While it is braked, the newest goes before all
+        others.
         """
         if may_retry and self._retries and not (self.braked() and self._untried):
             failures, offset = self._retries.pop(0)
@@ -197,9 +202,9 @@ class Window:
             self._make_ready(run)
 
     def finish(self, offset: int, accepted: bool) -> bool:
-        """Makes the first record of a run done. For any other offset it returns False, so that no run splits.
+        """Marks the first record of a run as done. For any other offset it returns False, so that no run is split.
 
-        A record that is not accepted was erased or trimmed.
+        `accepted` is False if the handler has not succeeded, as when the record was erased or trimmed.
         """
         if not (run := self._by_first.pop(offset, None)):
             return False
@@ -246,7 +251,7 @@ class Window:
         return bool(run and run.key and 0 < run.key.suspect < self._accepted and not self.room())
 
     def progress(self) -> Progress:
-        """This is the only call that looks at every run."""
+        """Returns what can be committed. This is the only method whose cost grows with the number of runs."""
         position, runs = self.position(), [*self._runs, _SameKeyRange(self.next, self.next)]
         between = [(a.last + 1, b.first - 1) for a, b in pairwise(runs) if a.last + 1 < b.first]
         done, end = list[Range](), position + _MAX_AHEAD
@@ -259,7 +264,7 @@ class Window:
         return Progress(position, tuple(done))
 
     def wary(self) -> bool:
-        """Tells whether any of the last ten first attempts has failed. Reading should then go on ahead."""
+        """Tells whether any of the last ten first attempts has failed. The worker should then keep reading ahead."""
         return self._wary > 0
 
     def braked(self) -> bool:

@@ -22,7 +22,7 @@ from .serial import SerialDispatcher
 
 
 def run(job: Job) -> None:
-    """Works until the job is stopped, has done all of a closed topic, or something fails for good."""
+    """Works until the job is stopped, has finished a closed topic, or meets an error that no retry can fix."""
     job.options.check(job.topic, job.transactional)
     check_handler(job.handler, has_loop=job.on_loop is not None)
     try:
@@ -38,7 +38,7 @@ def _run(job: Job) -> None:
     try:
         claim = preparing.result()
     except Error as error:
-        if error.retryable:  # then it was stopped while it waited for the server
+        if error.retryable:  # a retryable error is raised only if the job was stopped while it waited for the server
             return
         raise
     name = options.member or uuid4().hex
@@ -60,13 +60,16 @@ def _run(job: Job) -> None:
 
 
 def _wait_for_first(workers: list[Future[None]]) -> None:
-    """Wakes now and then. A main thread that sleeps can miss a signal, whose handler would then never set `stop`."""
+    """Waits until one worker has ended.
+
+    It polls, because a sleeping main thread can miss a signal, whose handler would then never set `stop`.
+    """
     while not wait(workers, TICK, FIRST_COMPLETED).done:
         pass
 
 
 def _prepare(job: Job) -> dict[str, Any]:
-    """Asks the server what it can do. Returns what all claims have in common."""
+    """Notes the server's capabilities in the job. Returns the fields that all of the job's claims have in common."""
     options = job.options
     claim: dict[str, Any] = {"from": start_text(options.start), "ttlMs": round(options.lease * 1000)}
     if options.raw or options.dead_letter_topic:
@@ -74,11 +77,11 @@ def _prepare(job: Job) -> dict[str, Any]:
     if options.dead_letter_topic is not None:
         check_dead_letter_topic(job.server, options.dead_letter_topic, job.stopped)
     limits = Limits.ask(job.server, math.inf, job.stopped)
-    # A gateway cannot close topics, but it too splits up a crashed worker's partitions only for claims with this field.
-    # Every server with the capability "release" accepts it.
+    # A gateway cannot close topics. It gets "untilClosed" anyway, because a server splits up a crashed worker's
+    # partitions only for claims with that field. Every server with the capability "release" accepts the field.
     if limits.closes_topics or "release" in limits.capabilities:
         claim["untilClosed"] = True
-    if limits.max_done_ranges:  # both came with 0.8
+    if limits.max_done_ranges:  # both features came with release 0.8
         job.max_ranges, job.takes_several_dead_letters = limits.max_done_ranges, True
     job.takes_positions = "positions" in limits.capabilities
     job.takes_release = "release" in limits.capabilities
@@ -109,7 +112,7 @@ def _work(job: Job, name: str, claim: dict[str, Any]) -> None:
 
 
 def _work_concurrently(job: Job, name: str, claim: dict[str, Any]) -> None:
-    """The dispatcher has a thread of its own, where Ctrl-C cannot interrupt it halfway through a decision."""
+    """Runs a PoolDispatcher in a thread of its own, where Ctrl-C cannot interrupt it halfway through a decision."""
     ended: Future[None] = Future()
     with Claims(job, name, claim) as claims:
         if not start_thread("oncelog-worker", partial(complete_future, ended, PoolDispatcher(job, claims).run)):
