@@ -200,11 +200,9 @@ class BatchSender:
         """Makes one attempt at the oldest batch. If it has had a background attempt, that one counts instead."""
         background_attempt, oldest.background_attempt = oldest.background_attempt, None
         try:
-            return (
-                background_attempt.result()
-                if background_attempt
-                else self._request(queue, queue.position.next_seq, oldest.batch)()
-            )
+            if background_attempt:
+                return background_attempt.result()
+            return self._request(queue, queue.position.next_seq, oldest.batch)()
         except Error as error:
             if background_attempt and (error.code, error.outcome) == (GAP, "not-applied"):
                 oldest.arrived_out_of_order = True
@@ -226,20 +224,24 @@ class BatchSender:
         oldest, queue.last_batch_failed = pipeline.popleft(), True
         error.outcome = self._outcome_of(queue, oldest, error)
         refused, queue.closed = error.outcome == "not-applied", error.code == "topic-closed"
+
         # The batch is halved until the record that the server objects to is alone, so that only that one fails.
         if refused and blames_content(error) and (half := len(oldest.batch) // 2):
-            pipeline.extendleft(
-                _InflightBatch(part, is_half=True) for part in (oldest.batch[half:], oldest.batch[:half])
-            )
+            pipeline.appendleft(_InflightBatch(oldest.batch[half:], is_half=True))
+            pipeline.appendleft(_InflightBatch(oldest.batch[:half], is_half=True))
             return
+
         if error.code in USED_BY_A_CLONE and queue.producer_id:
             queue.producer_id.retire()
+
+        # If this batch may still be stored, so may the later ones that were sent. They cannot be sent again safely.
         later_records: list[RecordFuture] = []
         if any(map(_InflightBatch.was_sent, pipeline)) and not _leaves_a_gap(error):
             later_records = [future for inflight in pipeline for future in inflight.batch]
             pipeline.clear()
         for inflight in pipeline:
             inflight.background_attempt, inflight.is_half = None, False
+
         if self._name:
             queue.failure = queue.failure or error  # later records must not take this batch's sequence numbers
         else:
@@ -248,6 +250,7 @@ class BatchSender:
             if refused and error.code in NEEDS_NEW_ID and not later_records and _back_off_before_new_id(oldest, error):
                 pipeline.appendleft(_InflightBatch(oldest.batch, id_changes=oldest.id_changes + 1))
                 return
+
         yield oldest.batch, error
         if later_records:
             shared = copy.copy(error)
@@ -282,10 +285,10 @@ class BatchSender:
 
     def place(self, topic: str, partition: int, deadline: float) -> Place:
         """Returns the named producer's position in a partition for which it has no queue."""
-        producer_id = self.claimed(deadline)
+        state = self.claimed(deadline)
         if self._has_dropped_queues:
-            producer_id = self._server.call("GET", path("producers", str(self._name)), "pid", deadline)
-        return _position_in(producer_id, topic, partition)
+            state = self._server.call("GET", path("producers", str(self._name)), "pid", deadline)
+        return _position_in(state, topic, partition)
 
     def note_dropped_queue(self) -> None:
         """Notes that a queue or a topic is gone, so that the positions in the claim's response may be out of date."""
@@ -384,8 +387,8 @@ class BatchSender:
             queue.epoch, queue.position = queue.epoch + 1, Place()
 
 
-def _position_in(producer_id: dict[str, Any], topic: str, partition: int) -> Place:
-    for state in producer_id["partitions"]:
+def _position_in(producer_state: dict[str, Any], topic: str, partition: int) -> Place:
+    for state in producer_state["partitions"]:
         if (state["topic"], state["partition"]) == (topic, partition):
             return Place(state["nextSeq"], state["lastOffset"])
     return Place()

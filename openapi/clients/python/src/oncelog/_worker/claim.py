@@ -197,12 +197,8 @@ class Claims:
         return self.policy.is_nearly_full(time.monotonic(), response_bytes) and not is_read_next
 
     def _first_page(self, member: str, grant: dict[str, Any], is_shared: bool, may_be_cut: bool) -> RecordPage:
-        partition, generation, records, end = (
-            grant["partition"],
-            grant["generation"],
-            grant["records"],
-            grant["nextOffset"],
-        )
+        partition, generation = grant["partition"], grant["generation"]
+        records, end = grant["records"], grant["nextOffset"]
         first = records[0]["offset"] if records else end
         self.report_trimmed(partition, grant["trimmed"])
 
@@ -258,10 +254,8 @@ class Claims:
             if lease not in self.held:
                 return
             self.held.remove(lease)
-            reason, lease.lost = (
-                lease.lost,
-                Error("consumer-fenced", "the partition has been given back", "not-applied"),
-            )
+            reason = lease.lost
+            lease.lost = Error("consumer-fenced", "the partition has been given back", "not-applied")
             self._members.note_ended(lease, was_fenced=bool(reason))
         if reason:
             self._may_have_strays = True

@@ -171,12 +171,11 @@ class Job:
         """Is a coroutine so that asyncio can run a whole batch on its loop, with only one switch between threads."""
         lease, began = batch.page.lease, time.monotonic()
         for record in decode(batch.page.records, lease.partition, self.options.raw):
-            if (
-                lease.lost
-                or self.stopped()
-                or (batch.results and (batch.size > MAX_ROUND_BYTES or time.monotonic() > end))
-            ):
+            if lease.lost or self.stopped():
                 return
+            if batch.results and (batch.size > MAX_ROUND_BYTES or time.monotonic() > end):
+                return
+
             tx = Transaction() if self.transactional else None
             try:
                 returned = self.handler(record, tx) if tx else self.handler(record)

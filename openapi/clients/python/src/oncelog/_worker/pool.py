@@ -75,11 +75,7 @@ class PoolDispatcher:
         self._error: BaseException | None = None
 
     def run(self) -> None:
-        while (
-            not self._job.halted
-            or self._calls
-            or ((self._partitions or self._claiming) and not self._job.is_past_stop_timeout())
-        ):
+        while self._has_work():
             self._step()
             with suppress(queue.Empty):
                 self._run_callback(self._inbox.get(timeout=TICK))
@@ -87,6 +83,12 @@ class PoolDispatcher:
                     self._run_callback(self._inbox.get())
         if self._error:
             raise self._error
+
+    def _has_work(self) -> bool:
+        """After a stop, the worker always waits for its calls, but for the server only until the stop timeout."""
+        if not self._job.halted or self._calls:
+            return True
+        return bool(self._partitions or self._claiming) and not self._job.is_past_stop_timeout()
 
     def _run_callback(self, callback: Callable[[], None]) -> None:
         """Runs a callback from the inbox. An error stops the worker, which still finishes and commits its calls."""
@@ -137,7 +139,7 @@ class PoolDispatcher:
 
     def _start_calls(self) -> int:
         """Starts all calls that can start. Returns how many permits are still free."""
-        free_permits = self._fill_permits()
+        free_permits = self._assign_permits()
         for partition in self._partitions:
             for record, is_retry in partition.startable():
                 self._call(partition, record, is_retry)
@@ -160,14 +162,13 @@ class PoolDispatcher:
                 partition.draining_since = self._spared_at = now
         elif (partition.permits() or partition.window.failing) and not self._may_drain(partition, now):
             partition.draining_since, partition.slice_began = None, now
-        is_drained = partition.draining_since is not None and not (
-            partition.permits() or partition.dead_letters or partition.changed
-        )
+
+        has_unfinished_work = partition.permits() or partition.dead_letters or partition.changed
+        is_drained = partition.draining_since is not None and not has_unfinished_work
         if (is_drained or partition.lease.lost) and partition not in self._committing:
             self._partitions.remove(partition)
-            self._claims.release(
-                partition.lease, bool(partition.window) or partition.committed != partition.window.progress()
-            )
+            uncommitted = bool(partition.window) or partition.committed != partition.window.progress()
+            self._claims.release(partition.lease, uncommitted)
 
     def _drains_early(self, partition: PoolPartition, now: float) -> bool:
         """Tells whether a partition that was claimed with others should be drained before its time slice ends.
@@ -177,11 +178,8 @@ class PoolDispatcher:
         """
         if self._claims.blocks_releases(partition.lease):
             return now < next(iter(partition.calls.values()), now) + _MIN_DRAIN
-        if (
-            now < max(self._full_since, partition.slice_began) + BUSY_AFTER
-            or partition.permits()
-            or partition.window.failing
-        ):
+        has_waited_long = now >= max(self._full_since, partition.slice_began) + BUSY_AFTER
+        if not has_waited_long or partition.permits() or partition.window.failing:
             return False
 
         # The partition was claimed when the handler was faster, and is now waiting for a permit.
@@ -206,9 +204,9 @@ class PoolDispatcher:
 
         is_wanted = now < self._last_call + KEEP_TIME and now < self._full_since + BUSY_AFTER
         is_spare = len(self._partitions) > MAX_KEPT and sum(map(PoolPartition.is_idle, self._partitions)) > MAX_KEPT
-        is_spare = is_spare and not any(
-            map(PoolPartition.is_idle, self._partitions[self._partitions.index(idle) + 1 :])
-        )
+        if is_spare:  # of too many idle partitions, the one that was claimed last is released
+            claimed_later = self._partitions[self._partitions.index(idle) + 1 :]
+            is_spare = not any(map(PoolPartition.is_idle, claimed_later))
         return is_wanted and not is_spare
 
     def _may_drain(self, partition: PoolPartition, now: float) -> bool:
@@ -229,7 +227,7 @@ class PoolDispatcher:
         since = min(next(iter(partition.calls.values()), now), partition.draining_since or now)
         return now < since + max(_MIN_DRAIN, 2 * median(self._durations))
 
-    def _fill_permits(self) -> int:
+    def _assign_permits(self) -> int:
         """Gives each free permit to the partition that has the fewest. Returns how many are still free."""
         awaiting_content = [
             is_retry for partition in self._partitions for is_retry in partition.awaiting_content.values()
@@ -307,12 +305,11 @@ class PoolDispatcher:
         def start(offset: int, limit: int, wait_ms: int) -> Future[RecordPage | None]:
             return self._job.start(partial(self._claims.read, partition.lease, offset, limit, wait_ms))
 
-        may_read_next_page = not partition.at_end or self._claims.policy.may_read_next_page(
-            time.monotonic(), partition.first_call_at
-        )
-        if may_read_next_page and (limit := partition.next_read(self._permits, has_permit, self._page_size)):
+        policy = self._claims.policy
+        may_read = not partition.at_end or policy.may_read_next_page(time.monotonic(), partition.first_call_at)
+        if may_read and (limit := partition.next_read(self._permits, has_permit, self._page_size)):
             partition.is_reading_next_page = True
-            wait = self._claims.policy.read_wait(time.monotonic(), partition.first_call_at) if partition.at_end else 0
+            wait = policy.read_wait(time.monotonic(), partition.first_call_at) if partition.at_end else 0
             self._when_done(start(partition.window.next, limit, round(wait * 1000)), add_next_page)
         while wanted := partition.next_refetch(self._page_size):
             partition.refetching.append(wanted)
@@ -354,11 +351,10 @@ class PoolDispatcher:
             window.fail(offset)
             if partition.lease.lost:
                 return
-            delay = job.count_failure(partition.lease, record, window.failures(offset), failure, window.sheds(offset))
+            attempts = window.failures(offset)
+            delay = job.count_failure(partition.lease, record, attempts, failure, window.sheds(offset))
             if delay is None:
-                partition.dead_letters[offset] = job.dead_letter(
-                    partition.lease, record, window.failures(offset), failure
-                )
+                partition.dead_letters[offset] = job.dead_letter(partition.lease, record, attempts, failure)
             else:
                 partition.retry(offset, delay, lifts_brake=job.producer_error(failure) is not None)
         else:  # the call was skipped because the work has ended, or it raised something like SystemExit
@@ -368,9 +364,8 @@ class PoolDispatcher:
         """Commits all partitions with one request, and then stores the dead letters that are due."""
 
         def is_urgent(partition: PoolPartition) -> bool:
-            return bool(partition.dead_letters) or (
-                partition.draining_since is not None and partition.changed and not partition.permits()
-            )
+            awaits_last_commit = partition.draining_since is not None and partition.changed and not partition.permits()
+            return bool(partition.dead_letters) or awaits_last_commit
 
         if time.monotonic() < self._commit_at and not any(map(is_urgent, self._partitions)):
             return
@@ -402,7 +397,6 @@ class PoolDispatcher:
                     partition.window.give_up(dead_letter.offset)
                     partition.changed = True
                 else:  # if the record has been erased, the refetch before its next attempt shows that
-                    partition.retry(
-                        dead_letter.offset, self._job.delay_after(partition.window.failures(dead_letter.offset))
-                    )
+                    attempts = partition.window.failures(dead_letter.offset)
+                    partition.retry(dead_letter.offset, self._job.delay_after(attempts))
         future.result()

@@ -127,11 +127,8 @@ class PoolPartition:
         """Finishes records that are gone, and counts them. Those that wait behind a running call are found later."""
         gone = 0
         for offset in range(first, min(end, self.window.next)):
-            if (
-                offset not in self.calls
-                and offset not in self.dead_letters
-                and self.window.finish(offset, accepted=False)
-            ):
+            is_in_use = offset in self.calls or offset in self.dead_letters
+            if not is_in_use and self.window.finish(offset, accepted=False):
                 self.awaiting_content.pop(offset, None)
                 self.changed, gone = True, gone + 1
         return gone
