@@ -310,4 +310,4 @@ class RetryTest(WorkerCase):
         partition.draining_since = time.monotonic()
         partition.window.fail(0)
         dispatcher._drain_or_release(partition)
-        self.assertEqual((partition.draining_since, claims.release.call_count), (None, 0))
+        self.assertEqual((partition.draining_since, claims.end_lease.call_count), (None, 0))

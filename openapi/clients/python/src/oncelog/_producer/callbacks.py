@@ -32,7 +32,7 @@ class PendingRecord(Protocol):
 
 
 class Callbacks:
-    """Tracks the running callbacks of one producer. `changed` is notified when a record gets a queue or a result."""
+    """Tracks a producer's running callbacks. `changed` is notified when a record gets a queue or a result."""
 
     def __init__(self, lock: threading.RLock, changed: threading.Condition) -> None:
         self._lock, self._changed = lock, changed
@@ -40,7 +40,7 @@ class Callbacks:
             int, tuple[Hashable, ...]
             # By thread, the queues whose callbacks it is running. It can be several if Python can start no more threads.
         ] = {}
-        # By queue, the record for which its callback is waiting without a timeout.
+        # by queue, the record for which its callback waits without a timeout
         self._awaited: dict[Hashable, PendingRecord] = {}
 
     @contextmanager

@@ -58,7 +58,7 @@ class Claims:
     def __exit__(self, *_: object) -> None:
         self._closed.set()
         for lease in list(self.held):
-            self.release(lease)
+            self.end_lease(lease)
         if not self._job.wait(self._renewer, *self._members.release_all()):
             message = "%s: the worker has stopped without an answer from the server, so records may come again"
             logger.warning(message, self._job.topic)
@@ -108,7 +108,7 @@ class Claims:
         if not self.is_over():
             return pages
         for page in pages:
-            self.release(page.lease)
+            self.end_lease(page.lease)
         self.send_releases()
         return []
 
@@ -245,7 +245,7 @@ class Claims:
             pause(0.1, unwanted)  # a server that is shutting down responds at once
         return RecordPage(lease, response["records"], end, is_last=end >= response["highWatermark"], closed=closed)
 
-    def release(self, lease: PartitionLease, uncommitted: bool = False) -> None:
+    def end_lease(self, lease: PartitionLease, uncommitted: bool = False) -> None:
         """Ends the work on a partition. The next claim releases it; if none follows at once, call `send_releases`.
 
         It logs a warning if the lease was lost before everything was committed, because that may keep happening.
@@ -264,7 +264,7 @@ class Claims:
             logger.warning(message, self._job.topic, lease.partition, reason)
 
     def send_releases(self) -> None:
-        """Sends the releases that `release` has queued, in the background."""
+        """Sends the releases that `end_lease` has queued, in the background."""
         self._members.release_ended()
 
     def _send_release(self, fields: dict[str, Any]) -> None:

@@ -168,7 +168,7 @@ class PoolDispatcher:
         if (is_drained or partition.lease.lost) and partition not in self._committing:
             self._partitions.remove(partition)
             uncommitted = bool(partition.window) or partition.committed != partition.window.progress()
-            self._claims.release(partition.lease, uncommitted)
+            self._claims.end_lease(partition.lease, uncommitted)
 
     def _drains_early(self, partition: PoolPartition, now: float) -> bool:
         """Tells whether a partition that was claimed with others should be drained before its time slice ends.

@@ -98,7 +98,7 @@ class SerialDispatcher:
 
             self._kept -= released
             for lease in released:
-                self._claims.release(lease)
+                self._claims.end_lease(lease)
             self._claims.send_releases()
 
     def _queue_retries(self) -> None:
@@ -284,7 +284,7 @@ class SerialDispatcher:
         self._store(batches)
         for batch in batches:
             if not self._keep_or_retry(batch, batch in kept):
-                self._claims.release(batch.page.lease, uncommitted=bool(batch.page.records))
+                self._claims.end_lease(batch.page.lease, uncommitted=bool(batch.page.records))
 
     def _store(self, batches: list[HandlerBatch]) -> None:
         RoundCommit(self._job, self._claims.commits).store([batch for batch in batches if not batch.page.lease.lost])
