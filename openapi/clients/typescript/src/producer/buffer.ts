@@ -49,6 +49,7 @@ export class SendBuffer {
   #unreported: { error: unknown } | undefined;
   /** The first error of each topic since the last `flushTopic` for it. */
   readonly #firstErrors = new Map<string, unknown>();
+  /** This timer runs from when the buffer is found full until the next record completes. `#ticks` counts its ticks. */
   #ticker: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
   #unlisten = () => {};
@@ -105,6 +106,7 @@ export class SendBuffer {
   /** Remembers an error for the next `flush`, and for the next `flushTopic` of its topic. */
   noteError(topic: string, error: unknown): void {
     this.#unreported ??= { error };
+    // The error of a topic is kept so that `closeTopic` can fail with it. That has no purpose once the topic is closed.
     if (hasCode(error, "topic-closed")) this.#firstErrors.delete(topic);
     else if (!this.#firstErrors.has(topic)) this.#firstErrors.set(topic, error);
   }
@@ -133,7 +135,8 @@ export class SendBuffer {
   /** Waits for all records that were sent so far. Throws the first error since the last flush. */
   async flush(): Promise<void> {
     const errors = await this.#waitForRecords();
-    if (this.#unreported) errors.unshift(this.#unreported.error); // a concurrent flush may have cleared it
+    // `#unreported` alone would not do, because a concurrent flush may have cleared it.
+    if (this.#unreported) errors.unshift(this.#unreported.error);
     this.#unreported = undefined;
     if (errors.length > 0) throw errors[0];
   }

@@ -1,4 +1,6 @@
 // Reads and caches the records of a leased partition. No record is cached for long, because it may be erased while it waits.
+//
+// A "call" is a call of the program's handler for one record.
 import { hasAnyCode, hasCode, type OncelogError } from "../errors.js";
 import { recordsPath } from "../reader.js";
 import { pause, type Schemas } from "../server.js";
@@ -37,6 +39,7 @@ export const isStale = ({ at }: RecordPage): boolean => performance.now() - at >
 export const isTopicChange = (error: unknown): boolean =>
   hasAnyCode(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
 
+/** Returns the records that came with a claim, as a page. */
 export const pageOf = (lease: PartitionLease, { records, nextOffset }: Schemas["ConsumerClaim"]): RecordPage => ({
   from: lease.position,
   nextOffset,
@@ -56,6 +59,7 @@ interface Read {
 /** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 export async function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage> {
   const { server, topic, claim } = job;
+  // With `within`, the server refuses the read if a rollback has lost records that the worker has already read.
   const within = lease.cursor;
   const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
   const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -85,7 +89,10 @@ export async function readPage(job: Job, lease: PartitionLease, read: Read): Pro
 /** Returns the index of a page's first record at or after an offset. */
 export const indexOf = ({ records }: RecordPage, offset: number): number => search(records, (record) => record.offset >= offset);
 
-/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
+/**
+ * The recently read pages of a concurrent worker's partition. The `Window` (window.ts) decides which offset is handled next, but
+ * holds no records. They come from this cache.
+ */
 export class PageCache {
   /** Retention has deleted the records before this offset. */
   earliest = 0;
@@ -122,8 +129,10 @@ export class PageCache {
   /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
   async record({ offset, failures, newest }: Taken): Promise<ServerRecord | undefined> {
     let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
+    // With `newest`, the window is working backwards from its newest record, so the read ends at the offset.
     if (!page && offset >= this.earliest) page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
-    // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
+    // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind. So read again,
+    // as a long poll.
     while (offset >= this.earliest && !(page && offset < page.nextOffset)) page = await this.#load(offset, offset, maxAgeMs);
     const record = page?.records[indexOf(page, offset)];
     return record?.offset === offset ? record : undefined;
