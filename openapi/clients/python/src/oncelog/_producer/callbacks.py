@@ -36,11 +36,9 @@ class Callbacks:
 
     def __init__(self, lock: threading.RLock, changed: threading.Condition) -> None:
         self._lock, self._changed = lock, changed
-        self._blocked_queues: dict[
-            int, tuple[Hashable, ...]
-            # By thread, the queues whose callbacks it is running. It can be several if Python can start no more threads.
-        ] = {}
-        # by queue, the record for which its callback waits without a timeout
+        # By thread, the queues whose callbacks it is running. It can be several if Python can start no more threads.
+        self._blocked_queues: dict[int, tuple[Hashable, ...]] = {}
+        # By queue, the record for which its callback is waiting without a timeout.
         self._awaited: dict[Hashable, PendingRecord] = {}
 
     @contextmanager
