@@ -20,7 +20,10 @@ function losesContent(value) {
         return false;
     return Symbol.iterator in value || (kindOf(value) !== "Object" && Object.keys(value).length === 0);
 }
-/** Throws if JSON would lose a condition of a push's filter. In a change, an undefined place may be meant to stay as it is. */
+/**
+ * Throws if JSON would lose a condition of a push's filter. In `updatePush` (`isChange`), an undefined condition only gets a
+ * warning, because the caller may mean to leave that condition as it is.
+ */
 export function checkFilter(filter, { isChange }) {
     if (typeof filter === "function" || losesContent(filter)) {
         throw invalid(`filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a ${kindOf(filter)}`);

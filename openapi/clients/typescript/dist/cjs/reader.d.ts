@@ -38,6 +38,9 @@ export declare const longPollMs = 20000;
 export declare const startText: (from?: Start) => string;
 export declare const recordsPath: (topic: string, partition?: number) => string;
 export declare function readPartition<T>(server: Server, topic: string, given: ReadOptions): AsyncGenerator<StoredRecord<T>, void, undefined>;
-/** Reads all partitions. cursor.ts describes how the reader's position is written. */
+/**
+ * Reads all partitions. The server's cursors point only between pages, so the reader adds a bookmark for each partition, which
+ * says how far it has got within the page. A reader that resumes skips the records before its bookmarks. cursor.ts has the format.
+ */
 export declare function readTopic<T>(server: Server, topic: string, given: ReadTopicOptions): TopicReader<T>;
 export {};

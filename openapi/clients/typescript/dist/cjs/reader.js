@@ -4,6 +4,9 @@ exports.recordsPath = exports.startText = exports.longPollMs = void 0;
 exports.readPartition = readPartition;
 exports.readTopic = readTopic;
 // Reads a partition or a whole topic, page by page.
+//
+// A "stream" is a topic under one of the server's stream prefixes. Its first append creates it, and it expires when it is idle.
+// In a request's options, `member` names a JSON field that a valid response must have.
 const cursor_js_1 = require("./cursor.js");
 const errors_js_1 = require("./errors.js");
 const lifetime_js_1 = require("./lifetime.js");
@@ -32,7 +35,8 @@ async function* fetchPages(server, source, options, signal) {
         limits?.require("search", "where and contains");
     const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
     function read(startParameter, waitMs) {
-        const limit = startParameter.startsWith("from=") ? 1 : 1000; // so that there is a cursor from the first record on
+        // The server issues a cursor only at the end of a page. A first page of one record gives the reader a cursor at once.
+        const limit = startParameter.startsWith("from=") ? 1 : 1000;
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal, isLongPoll: waitMs > 0 };
         return server.call("GET", `${source.url}${startParameter}&limit=${limit}&waitMs=${waitMs}${query}`, request);
     }
@@ -56,8 +60,10 @@ async function* fetchPages(server, source, options, signal) {
         if (!(0, errors_js_1.hasCode)(error, "unknown-topic") || !mayBeCreated)
             throw error;
         await awaitTopic(server, source.topic, signal);
-        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest")); // all records of the new topic are newer than this reader
+        // All records of the new topic are newer than this reader, so it starts at "earliest", unless the caller has given an offset.
+        return begin(source.first.replace(/=(?!\d+$).*/, "=earliest"));
     });
+    // `waited` is true if the page is the response to a long poll.
     for (let waited = false;; waited = follow) {
         // The check follows the read of the page, so it also notices a rollback while that read was being retried.
         for (const cursor of source.cursorsToCheck?.(page) ?? [])
@@ -116,7 +122,10 @@ function readPartition(server, topic, given) {
     }
     return lifetime.watch(records());
 }
-/** Reads all partitions. cursor.ts describes how the reader's position is written. */
+/**
+ * Reads all partitions. The server's cursors point only between pages, so the reader adds a bookmark for each partition, which
+ * says how far it has got within the page. A reader that resumes skips the records before its bookmarks. cursor.ts has the format.
+ */
 function readTopic(server, topic, given) {
     const options = copyCommonOptions(given);
     const { cursor, key, raw, signal } = given;

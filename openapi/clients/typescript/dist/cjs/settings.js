@@ -24,7 +24,10 @@ function losesContent(value) {
         return false;
     return Symbol.iterator in value || ((0, slips_js_1.kindOf)(value) !== "Object" && Object.keys(value).length === 0);
 }
-/** Throws if JSON would lose a condition of a push's filter. In a change, an undefined place may be meant to stay as it is. */
+/**
+ * Throws if JSON would lose a condition of a push's filter. In `updatePush` (`isChange`), an undefined condition only gets a
+ * warning, because the caller may mean to leave that condition as it is.
+ */
 function checkFilter(filter, { isChange }) {
     if (typeof filter === "function" || losesContent(filter)) {
         throw (0, errors_js_1.invalid)(`filter must be a plain object, such as { "body:/type": ["invoice.*"] }, not a ${(0, slips_js_1.kindOf)(filter)}`);

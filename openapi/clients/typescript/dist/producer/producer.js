@@ -1,4 +1,7 @@
 // The producer accepts the records of `send`, and hands each to the sender of its partition, which sends it in the background.
+//
+// A named producer can continue an earlier run in two ways. With `resume`, the program sends its whole input again, and the
+// `RecordSkipper` leaves out what is stored. With `place`, the program asks how many records are stored, and skips them itself.
 import { autoCreatePauses, hasAnyCode, hasCode, invalid, markStopped, OncelogError, stopped } from "../errors.js";
 import { encode, route } from "../record.js";
 import { deletedTopic } from "../topics.js";
@@ -10,6 +13,7 @@ export class Producer {
     #buffer;
     #ids;
     #context;
+    /** It is set only with `resume`. */
     #skipper;
     /** The senders by topic and partition. */
     #senders = new Map();
@@ -124,7 +128,9 @@ export class Producer {
         const response = await end();
         await this.#topics.forget(topic);
         this.#skipper?.forgetTopic(topic);
-        this.#ids.positionsAreStale = true; // even if the topic has no sender, because the claim may list records of earlier runs
+        // The claim of the producer's name has returned the positions of earlier runs. They may include this topic, even if it has no
+        // sender in this run.
+        this.#ids.positionsAreStale = true;
         // A sender that has stored more meanwhile may have done so in a recreated topic, so it must keep its sequence.
         for (const { sender, position } of before)
             if (sender.position === position && !sender.running)
@@ -160,15 +166,19 @@ export class Producer {
     }
     #lookUp(topic, options) {
         return this.#topics.get(topic, options).catch((error) => {
-            // After `place`, a failed lookup stops a named producer in all topics, but one deleted stream must stop only its own
-            // sender. So a producer that does not route by key continues with placeholder metadata.
+            // `autoCreatePauses` holds the errors of topics that were deleted recently. Once the program has called `place`, a failed
+            // lookup stops the producer in all topics, but a deleted topic must stop only its own sender. So a producer that does not
+            // need the partition count to route keys continues with the placeholder metadata `deletedTopic`.
             const routesKeys = this.#ids.name === undefined || this.#skipper;
             if (routesKeys || !autoCreatePauses.has(error))
                 throw error;
             return deletedTopic;
         });
     }
-    /** Fails the records that cannot wait for the next lookup of their topic. Returns true instead if all of them must fail. */
+    /**
+     * Called when the lookup of a topic has failed, and would be retried at `retryAt`. Rejects the waiting records whose deadline is
+     * before that. If all of them must fail, it returns true instead, which ends the lookup with its error.
+     */
     #expireUnrouted(waiting, retryAt, error) {
         // `place` and `resume` count the stored records, so none may be missing: they all fail with the oldest.
         const decisive = this.#countsRecords ? waiting[0] : waiting.at(-1);
@@ -210,6 +220,7 @@ export class Producer {
         }
         sender.add(pending);
     }
+    /** Returns how many records the named producer has stored in a partition, in all of its runs, and the offset of the last. */
     async place(topic, partition) {
         if (this.#ids.name === undefined)
             throw new TypeError("place() needs a named producer; create the client as new Client(url, { producer: NAME })");

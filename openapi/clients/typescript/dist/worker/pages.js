@@ -1,4 +1,6 @@
 // Reads and caches the records of a leased partition. No record is cached for long, because it may be erased while it waits.
+//
+// A "call" is a call of the program's handler for one record.
 import { hasAnyCode, hasCode } from "../errors.js";
 import { recordsPath } from "../reader.js";
 import { pause } from "../server.js";
@@ -12,6 +14,7 @@ const maxPages = 16;
 export const isStale = ({ at }) => performance.now() - at > maxAgeMs;
 /** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
 export const isTopicChange = (error) => hasAnyCode(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
+/** Returns the records that came with a claim, as a page. */
 export const pageOf = (lease, { records, nextOffset }) => ({
     from: lease.position,
     nextOffset,
@@ -21,6 +24,7 @@ export const pageOf = (lease, { records, nextOffset }) => ({
 /** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 export async function readPage(job, lease, read) {
     const { server, topic, claim } = job;
+    // With `within`, the server refuses the read if a rollback has lost records that the worker has already read.
     const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -56,7 +60,10 @@ export async function readPage(job, lease, read) {
 }
 /** Returns the index of a page's first record at or after an offset. */
 export const indexOf = ({ records }, offset) => search(records, (record) => record.offset >= offset);
-/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
+/**
+ * The recently read pages of a concurrent worker's partition. The `Window` (window.ts) decides which offset is handled next, but
+ * holds no records. They come from this cache.
+ */
 export class PageCache {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
@@ -90,9 +97,11 @@ export class PageCache {
     /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
     async record({ offset, failures, newest }) {
         let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
+        // With `newest`, the window is working backwards from its newest record, so the read ends at the offset.
         if (!page && offset >= this.earliest)
             page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
-        // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
+        // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind. So read again,
+        // as a long poll.
         while (offset >= this.earliest && !(page && offset < page.nextOffset))
             page = await this.#load(offset, offset, maxAgeMs);
         const record = page?.records[indexOf(page, offset)];

@@ -1,7 +1,10 @@
 // The main loop of a worker that handles one record at a time, in the order of its partition.
 //
-// Each iteration claims partitions, runs a round with the pages that have arrived, and makes the retries that are due. That fixed
-// order keeps any of the three from starving another. A round ends with one commit for all of its pages.
+// Each iteration claims partitions, handles the pages of records that have arrived in the `Inbox`, and makes the retries that are
+// due. That fixed order keeps any of the three from starving another. The handler calls between two commits are a "round".
+//
+// After a round, the worker keeps or drops each partition. If it keeps one, it holds on to the lease, and waits for more records
+// with a long poll. If it drops one, the next claim releases the lease.
 import { OncelogError } from "../errors.js";
 import { onAbort } from "../runtime/abort.js";
 import { Claims, claimWaitMs } from "./claim.js";
@@ -74,8 +77,8 @@ export class SerialDispatcher {
         const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
         if (inbox.isClaiming)
             return this.#condition.waitUntil(hasNews, msToRetry);
-        // A retry waits for the response to a new claim. Otherwise a partition that always arrived during a slow retry would be
-        // released each time.
+        // Wait for this claim's response even if a retry is due. A page that arrives during a slow retry is released unhandled, and
+        // that could happen to the same partition every time.
         void inbox.claim(Math.round(Math.min(claimWaitMs, msToRetry)));
         return this.#condition.waitUntil(hasNews);
     }
@@ -84,20 +87,24 @@ export class SerialDispatcher {
         const { lease, page } = batch;
         this.#failing.delete(batch);
         const from = page.nextOffset - 1;
-        const now = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { }); // if the read fails, the record is retried as usual
-        if (now?.trimmed)
+        // A deadline of 0 allows one attempt. If that read fails, the handler gets the record as it was.
+        const reread = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { });
+        if (reread?.trimmed)
             return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
-        if (now && now.nextOffset > from && now.records[0]?.offset !== from)
-            page.records = [];
+        if (reread && reread.nextOffset > from && reread.records[0]?.offset !== from)
+            page.records = []; // it was erased
         const batches = [batch];
         await this.#runRound(() => batches.pop());
     }
-    /** Handles the batches that `next` returns, and commits them. */
+    /**
+     * Handles the batches that `next` returns, and commits them. If that takes longer than `busyMs`, the partitions that wait in the
+     * inbox are released, so that other workers can have them.
+     */
     async #runRound(next) {
         const began = performance.now();
         const round = new Round(this.#job, this.#claims.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
-        const busy = setInterval(() => this.#inbox.releaseAll(), busyMs);
-        const batches = await round.run(next).finally(() => clearInterval(busy));
+        const releaseTimer = setInterval(() => this.#inbox.releaseAll(), busyMs);
+        const batches = await round.run(next).finally(() => clearInterval(releaseTimer));
         const quick = performance.now() - began < busyMs;
         if (!quick)
             this.#inbox.releaseAll(); // a handler that never awaits has kept the timer above from firing
@@ -110,7 +117,10 @@ export class SerialDispatcher {
         await this.#keepOrDrop(finished, false);
         this.#claims.releaseDropped();
     }
-    /** Decides for each committed batch whether its partition is kept, dropped, or waits for a retry. */
+    /**
+     * Decides for each committed batch whether its partition is kept, dropped, or waits for a retry. `quick` is true if the round
+     * took less than `busyMs`.
+     */
     async #keepOrDrop(batches, quick) {
         for (const batch of batches) {
             const { lease, page, failure } = batch;
@@ -134,6 +144,7 @@ export class SerialDispatcher {
         const batch = { lease, page: alone, results: [], failures: failures + 1 };
         const failure = { partition: lease.partition, record, attempt: batch.failures, error };
         const { delayMs, variants } = countFailure(this.#job, failure);
+        // After the last attempt, `variants` has the dead letter, followed by fallbacks in case the server refuses its content.
         if (variants) {
             await storeFirstAcceptedVariant(variants, (variant) => commitInHalves(this.#commits, { ...batch, results: [variant] }, 1));
             if (isCommitted(lease, record.offset))

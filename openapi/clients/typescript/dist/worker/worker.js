@@ -92,9 +92,9 @@ async function prepare(job, transforms) {
             await checkDeadLetterTopic(server, deadLetterTopic, stop);
         const limits = await fetchLimits(server, Infinity, stop);
         if (concurrency > 1)
-            limits.require("done", "concurrency", "0.7");
-        // A gateway cannot close topics, but needs this field too: only with it does it split up a crashed worker's partitions. Every
-        // server that releases by generation accepts the field.
+            limits.require("done", "concurrency", "0.7"); // its commits list the offsets that are `done`
+        // A gateway cannot close topics, but it splits up a crashed worker's partitions only if claims have `untilClosed`. So the
+        // field is also sent to every server that releases by generation, all of which accept it.
         if (limits.closesTopics || limits.releasesByGeneration)
             claim.untilClosed = true;
         job.onGateway = limits.isGateway;

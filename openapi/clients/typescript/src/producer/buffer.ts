@@ -52,7 +52,7 @@ export class SendBuffer {
   /** This timer runs from when the buffer is found full until the next record completes. `#ticks` counts its ticks. */
   #ticker: ReturnType<typeof setInterval> | undefined;
   #ticks = 0;
-  #unlisten = () => {};
+  #cancelExitWarning = () => {};
 
   constructor(server: Server, maxBytes = 32 << 20) {
     if (!(maxBytes > 0)) throw invalid("bufferBytes must be a number above 0");
@@ -66,7 +66,7 @@ export class SendBuffer {
    */
   add(record: Outgoing): PendingRecord {
     const bytes = this.#bytes + sizeOf(record);
-    if (this.#bytes === 0) this.#unlisten = onExit(() => this.#warnOfUnstoredRecords());
+    if (this.#bytes === 0) this.#cancelExitWarning = onExit(() => this.#warnOfUnstoredRecords());
     else if (bytes > this.#maxBytes) this.#checkProgress();
     this.#bytes = bytes;
     this.#counts.set(record.topic, (this.#counts.get(record.topic) ?? 0) + 1);
@@ -147,7 +147,7 @@ export class SendBuffer {
     if (others > 0) this.#counts.set(topic, others);
     else this.#counts.delete(topic);
     this.#bytes -= sizeOf(pending.record);
-    if (this.#bytes === 0) this.#unlisten();
+    if (this.#bytes === 0) this.#cancelExitWarning();
     if (this.#ticker !== undefined) clearInterval(this.#ticker);
     this.#ticker = undefined;
     this.#ticks = 0;

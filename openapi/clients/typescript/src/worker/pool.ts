@@ -124,8 +124,8 @@ export class PoolDispatcher implements PoolContext {
   /** Claims partitions until the worker stops. It claims again when a permit is free, or when it has few busy partitions. */
   async #claimLoop(): Promise<void> {
     const { stop } = this.job;
-    const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
-    const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
+    const hasFewBusyPartitions = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
+    const wantsMore = () => hasFewBusyPartitions() && performance.now() > this.#sparedAt + claimPauseMs;
     while (!stop.aborted) {
       const waitMs = this.#freePermits > 0 ? claimWaitMs : 0; // new work should rather go to a program with a free permit
       const claimed = await this.claims.claim(claimRecords, waitMs, this.#freePermits);
@@ -173,8 +173,8 @@ export class PoolDispatcher implements PoolContext {
     const isBusy = this.#freePermits === 0 && now > this.#lastStartAt + busyMs;
     // Keeping an idle partition saves a claim when its next record arrives. A worker that is busy, or has had no record for a long
     // time, leaves those partitions to others.
-    const kept = isBusy || now > this.#lastRecordAt + keepMs || !this.claims.keepsIdle ? 0 : this.claims.policy.maxKept;
-    for (const partition of held.filter(({ idle }) => idle).slice(kept)) partition.leave();
+    const idleToKeep = isBusy || now > this.#lastRecordAt + keepMs || !this.claims.keepsIdle ? 0 : this.claims.policy.maxKept;
+    for (const partition of held.filter(({ idle }) => idle).slice(idleToKeep)) partition.leave();
     try {
       for (const partition of held) {
         if (this.#isSurplus(partition, isBusy) || this.claims.blocksOthers(partition.lease)) partition.leave();

@@ -92,10 +92,10 @@ export class SerialDispatcher {
     this.#failing.delete(batch);
     const from = page.nextOffset - 1;
     // A deadline of 0 allows one attempt. If that read fails, the handler gets the record as it was.
-    const now = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => {});
-    if (now?.trimmed) return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
+    const reread = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => {});
+    if (reread?.trimmed) return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
 
-    if (now && now.nextOffset > from && now.records[0]?.offset !== from) page.records = []; // it was erased
+    if (reread && reread.nextOffset > from && reread.records[0]?.offset !== from) page.records = []; // it was erased
     const batches = [batch];
     await this.#runRound(() => batches.pop());
   }
@@ -107,8 +107,8 @@ export class SerialDispatcher {
   async #runRound(next: () => HandlerBatch | undefined): Promise<void> {
     const began = performance.now();
     const round = new Round(this.#job, this.#claims.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
-    const busy = setInterval(() => this.#inbox.releaseAll(), busyMs);
-    const batches = await round.run(next).finally(() => clearInterval(busy));
+    const releaseTimer = setInterval(() => this.#inbox.releaseAll(), busyMs);
+    const batches = await round.run(next).finally(() => clearInterval(releaseTimer));
     const quick = performance.now() - began < busyMs;
     if (!quick) this.#inbox.releaseAll(); // a handler that never awaits has kept the timer above from firing
 

@@ -26,9 +26,10 @@ class SendBuffer {
     #unreported;
     /** The first error of each topic since the last `flushTopic` for it. */
     #firstErrors = new Map();
+    /** This timer runs from when the buffer is found full until the next record completes. `#ticks` counts its ticks. */
     #ticker;
     #ticks = 0;
-    #unlisten = () => { };
+    #cancelExitWarning = () => { };
     constructor(server, maxBytes = 32 << 20) {
         if (!(maxBytes > 0))
             throw (0, errors_js_1.invalid)("bufferBytes must be a number above 0");
@@ -42,7 +43,7 @@ class SendBuffer {
     add(record) {
         const bytes = this.#bytes + sizeOf(record);
         if (this.#bytes === 0)
-            this.#unlisten = (0, process_js_1.onExit)(() => this.#warnOfUnstoredRecords());
+            this.#cancelExitWarning = (0, process_js_1.onExit)(() => this.#warnOfUnstoredRecords());
         else if (bytes > this.#maxBytes)
             this.#checkProgress();
         this.#bytes = bytes;
@@ -82,6 +83,7 @@ class SendBuffer {
     /** Remembers an error for the next `flush`, and for the next `flushTopic` of its topic. */
     noteError(topic, error) {
         this.#unreported ??= { error };
+        // The error of a topic is kept so that `closeTopic` can fail with it. That has no purpose once the topic is closed.
         if ((0, errors_js_1.hasCode)(error, "topic-closed"))
             this.#firstErrors.delete(topic);
         else if (!this.#firstErrors.has(topic))
@@ -112,8 +114,9 @@ class SendBuffer {
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     async flush() {
         const errors = await this.#waitForRecords();
+        // `#unreported` alone would not do, because a concurrent flush may have cleared it.
         if (this.#unreported)
-            errors.unshift(this.#unreported.error); // a concurrent flush may have cleared it
+            errors.unshift(this.#unreported.error);
         this.#unreported = undefined;
         if (errors.length > 0)
             throw errors[0];
@@ -127,7 +130,7 @@ class SendBuffer {
             this.#counts.delete(topic);
         this.#bytes -= sizeOf(pending.record);
         if (this.#bytes === 0)
-            this.#unlisten();
+            this.#cancelExitWarning();
         if (this.#ticker !== undefined)
             clearInterval(this.#ticker);
         this.#ticker = undefined;

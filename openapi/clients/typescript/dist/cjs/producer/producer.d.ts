@@ -28,5 +28,6 @@ export declare class Producer {
     flushTopic(topic: string): Promise<unknown[]>;
     /** Calls `end`, which closes or deletes a topic, and then drops the state of that topic. */
     endTopic<T>(topic: string, end: () => Promise<T>): Promise<T>;
+    /** Returns how many records the named producer has stored in a partition, in all of its runs, and the offset of the last. */
     place(topic: string, partition: number): Promise<Place>;
 }

@@ -64,7 +64,10 @@ export declare class Claims {
     blocksOthers(lease: PartitionLease): boolean;
     /** Releases all partitions. No claim may be in flight. */
     close(): Promise<void>;
-    /** Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops. */
+    /**
+     * Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops.
+     * `limit` is the most records to fetch, and `freePermits` is how many handler calls the worker could start now.
+     */
     claim(limit: number, waitMs: number, freePermits?: number): Promise<LeaseGrant[]>;
     /** Stops renewing a lease, and releases its partition now. If it was lost with `uncommitted` work, this calls `onLeaseLost`. */
     endLease(lease: PartitionLease, uncommitted?: boolean): void;

@@ -2,6 +2,12 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Claims = exports.PartitionLease = exports.lastRequestMs = exports.claimWaitMs = void 0;
 // Claims partitions for a worker, tracks their leases, and releases them.
+//
+// The server identifies a lease by its "member", the name under which the worker has claimed it, and its "generation", a number
+// that the server assigns. In the options of `server.call` and `server.attempt`, `member` means something else: a JSON field that
+// a valid response must have.
+//
+// `chars` is the length of a response's text. The `ClaimPolicy` uses it to size later claims.
 const abort_js_1 = require("../runtime/abort.js");
 const process_js_1 = require("../runtime/process.js");
 const server_js_1 = require("../server.js");
@@ -104,12 +110,16 @@ class Claims {
         await this.#memberNames.close();
         clearTimeout(timer);
     }
-    /** Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops. */
+    /**
+     * Claims partitions that have records, and waits up to `waitMs` for some. Returns none after that time, or if the worker stops.
+     * `limit` is the most records to fetch, and `freePermits` is how many handler calls the worker could start now.
+     */
     async claim(limit, waitMs, freePermits = 1) {
         const { stop } = this.#job;
         if (this.#mayHaveStrays)
             await this.#findStrays();
-        // Wait until no renewal is overdue. On a server without `keep`, the claim would take over the worker's own expired leases.
+        // Wait until no renewal is overdue. A server before 0.10 cannot be told which leases to keep, so the claim would take over
+        // the worker's own expired leases.
         const unlisten = (0, abort_js_1.onAbort)(stop, () => this.#condition.notify());
         await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
         unlisten();
@@ -118,6 +128,7 @@ class Claims {
         const size = this.#job.releasesByGeneration ? this.policy.planClaim(performance.now(), freePermits, limit) : { maxPartitions: 1, limit };
         const { member, release } = this.#memberNames.beginClaim();
         this.policy.noteClaimSent();
+        // A response before this time counts as prompt, and lets the policy ask for larger ones.
         const promptUntil = performance.now() + Math.min(1_000, this.#job.claim.ttlMs / 4);
         try {
             const { claims, chars } = await this.#sendClaim(member, release, { ...size, waitMs });
@@ -125,6 +136,7 @@ class Claims {
             const leased = this.#startLeases(member, claims);
             this.policy.noteResponse(chars, performance.now() < promptUntil);
             this.policy.noteContents(claims.length, countRecords(claims), chars);
+            // `done` lists later offsets that are finished already. The page stops before those, so more records may follow.
             return leased.map(({ lease, claim }) => ({ lease, claim, atEnd: !isFull && !claim.done }));
         }
         catch (error) {
@@ -189,7 +201,8 @@ class Claims {
     async #sendClaim(member, release, { waitMs, ...limits }) {
         const { server, claim, stop, halt } = this.#job;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end of the topic has
-        // moved, and starting there would skip records. So only the first claim counts from the end, and later ones use its time.
+        // moved, and starting there would skip records. So only the first claim says "latest" or -N. Later claims name the time at
+        // which the first was sent.
         const fromEnd = this.#from === "latest" || this.#from.startsWith("-");
         const later = fromEnd ? new Date().toISOString() : this.#from;
         const url = `${this.url}/claim`;
@@ -234,8 +247,8 @@ class Claims {
         return this.policy.isNearlyFull(performance.now(), chars) && !isReadNext;
     }
     /**
-     * Returns the field `keep` of a claim. A lease can expire while the claim is in flight, and claiming it again would repeat its
-     * uncommitted calls.
+     * Returns the field `keep` of a claim, if the server accepts it. It lists the leases that the claim must leave alone. One of them
+     * can expire while the claim is in flight, and claiming it again would repeat its uncommitted calls.
      */
     #generationsToKeep() {
         return this.#job.takesPositions ? (0, members_js_1.generationsOf)([...this.held].filter(({ lost }) => !lost)) : undefined;

@@ -21,6 +21,7 @@ export declare const pageRecords = 1000;
 export declare const isStale: ({ at }: RecordPage) => boolean;
 /** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
 export declare const isTopicChange: (error: unknown) => boolean;
+/** Returns the records that came with a claim, as a page. */
 export declare const pageOf: (lease: PartitionLease, { records, nextOffset }: Schemas["ConsumerClaim"]) => RecordPage;
 interface Read {
     from: number;
@@ -34,7 +35,10 @@ interface Read {
 export declare function readPage(job: Job, lease: PartitionLease, read: Read): Promise<RecordPage>;
 /** Returns the index of a page's first record at or after an offset. */
 export declare const indexOf: ({ records }: RecordPage, offset: number) => number;
-/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
+/**
+ * The recently read pages of a concurrent worker's partition. The `Window` (window.ts) decides which offset is handled next, but
+ * holds no records. They come from this cache.
+ */
 export declare class PageCache {
     #private;
     /** Retention has deleted the records before this offset. */

@@ -3,6 +3,8 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.PageCache = exports.indexOf = exports.pageOf = exports.isTopicChange = exports.isStale = exports.pageRecords = void 0;
 exports.readPage = readPage;
 // Reads and caches the records of a leased partition. No record is cached for long, because it may be erased while it waits.
+//
+// A "call" is a call of the program's handler for one record.
 const errors_js_1 = require("../errors.js");
 const reader_js_1 = require("../reader.js");
 const server_js_1 = require("../server.js");
@@ -18,6 +20,7 @@ exports.isStale = isStale;
 /** Tells whether the offsets that the worker knows are no longer those of the topic: it was deleted, created again or rolled back. */
 const isTopicChange = (error) => (0, errors_js_1.hasAnyCode)(error, ["position-lost", "unknown-topic", "unknown-partition", "offset-out-of-range"]);
 exports.isTopicChange = isTopicChange;
+/** Returns the records that came with a claim, as a page. */
 const pageOf = (lease, { records, nextOffset }) => ({
     from: lease.position,
     nextOffset,
@@ -28,6 +31,7 @@ exports.pageOf = pageOf;
 /** Reads a page, and advances the lease's cursor. If the topic has changed, it marks the lease as lost, and throws. */
 async function readPage(job, lease, read) {
     const { server, topic, claim } = job;
+    // With `within`, the server refuses the read if a rollback has lost records that the worker has already read.
     const within = lease.cursor;
     const { from, limit, waitMs = 0, deadline = Infinity, signal } = read;
     const query = new URLSearchParams({ offset: String(from), limit: String(limit), waitMs: String(waitMs) });
@@ -64,7 +68,10 @@ async function readPage(job, lease, read) {
 /** Returns the index of a page's first record at or after an offset. */
 const indexOf = ({ records }, offset) => (0, ranges_js_1.search)(records, (record) => record.offset >= offset);
 exports.indexOf = indexOf;
-/** The recently read pages of a concurrent worker's partition. The window tracks only offsets, and the records come from here. */
+/**
+ * The recently read pages of a concurrent worker's partition. The `Window` (window.ts) decides which offset is handled next, but
+ * holds no records. They come from this cache.
+ */
 class PageCache {
     /** Retention has deleted the records before this offset. */
     earliest = 0;
@@ -98,9 +105,11 @@ class PageCache {
     /** Returns the record for a call that is about to start, or undefined if it was erased or trimmed. A retry always reads it again. */
     async record({ offset, failures, newest }) {
         let page = failures > 0 ? await this.read(offset, 1) : this.find(offset);
+        // With `newest`, the window is working backwards from its newest record, so the read ends at the offset.
         if (!page && offset >= this.earliest)
             page = await this.#load(offset, newest ? Math.max(this.earliest, offset + 1 - fewRecords) : offset);
-        // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind.
+        // A page that ends before the offset says nothing about the record: it may come from a gateway that is behind. So read again,
+        // as a long poll.
         while (offset >= this.earliest && !(page && offset < page.nextOffset))
             page = await this.#load(offset, offset, maxAgeMs);
         const record = page?.records[(0, exports.indexOf)(page, offset)];

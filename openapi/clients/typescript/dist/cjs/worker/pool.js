@@ -3,6 +3,13 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.PoolDispatcher = void 0;
 // The main loop of a worker with a concurrency above 1. It claims partitions, and distributes its permits among them. Each
 // handler call needs a permit, and there are as many as the option `concurrency` says.
+//
+// A partition's `window` tracks its "open" records, which have been read and are not finished. A partition is:
+//
+// - `idle` if it has no open record, and none to read.
+// - `draining` if it starts no more calls, so that another worker can take it once the running calls have ended.
+// - `leaving` if it is being released, or its lease is lost.
+// - `active` otherwise.
 const abort_js_1 = require("../runtime/abort.js");
 const claim_js_1 = require("./claim.js");
 const claim_policy_js_1 = require("./claim_policy.js");
@@ -114,8 +121,8 @@ class PoolDispatcher {
     /** Claims partitions until the worker stops. It claims again when a permit is free, or when it has few busy partitions. */
     async #claimLoop() {
         const { stop } = this.job;
-        const hasFew = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
-        const wantsMore = () => hasFew() && performance.now() > this.#sparedAt + claimPauseMs;
+        const hasFewBusyPartitions = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;
+        const wantsMore = () => hasFewBusyPartitions() && performance.now() > this.#sparedAt + claimPauseMs;
         while (!stop.aborted) {
             const waitMs = this.#freePermits > 0 ? claim_js_1.claimWaitMs : 0; // new work should rather go to a program with a free permit
             const claimed = await this.claims.claim(claimRecords, waitMs, this.#freePermits);
@@ -142,8 +149,9 @@ class PoolDispatcher {
         return isBusy || performance.now() > unstartedSince + claim_policy_js_1.busyMs;
     }
     /**
-     * Tells whether a partition that was claimed together with others should be drained before its time slice ends. That is the
-     * case if it waits for a permit, while the other waiting partitions have at least two records for each permit.
+     * Tells whether a partition that was claimed together with others may go to another worker sooner than `Handover` would
+     * normally allow. That is the case if it waits for a permit, while the other waiting partitions have at least two records for
+     * each permit.
      */
     #canSpare(partition, held) {
         const waitsForPermit = ({ active, window }) => this.#freePermits === 0 && active && window.canTake(false);
@@ -158,9 +166,12 @@ class PoolDispatcher {
         const held = [...this.#held.keys()].filter(({ leaving }) => !leaving);
         if (held.some(({ window }) => window.length > 0))
             this.#lastRecordAt = now;
+        // The worker is busy if all permits are taken, and no call has started for a while.
         const isBusy = this.#freePermits === 0 && now > this.#lastStartAt + claim_policy_js_1.busyMs;
-        const kept = isBusy || now > this.#lastRecordAt + claim_policy_js_1.keepMs || !this.claims.keepsIdle ? 0 : this.claims.policy.maxKept;
-        for (const partition of held.filter(({ idle }) => idle).slice(kept))
+        // Keeping an idle partition saves a claim when its next record arrives. A worker that is busy, or has had no record for a long
+        // time, leaves those partitions to others.
+        const idleToKeep = isBusy || now > this.#lastRecordAt + claim_policy_js_1.keepMs || !this.claims.keepsIdle ? 0 : this.claims.policy.maxKept;
+        for (const partition of held.filter(({ idle }) => idle).slice(idleToKeep))
             partition.leave();
         try {
             for (const partition of held) {

@@ -3,8 +3,11 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.SerialDispatcher = void 0;
 // The main loop of a worker that handles one record at a time, in the order of its partition.
 //
-// Each iteration claims partitions, runs a round with the pages that have arrived, and makes the retries that are due. That fixed
-// order keeps any of the three from starving another. A round ends with one commit for all of its pages.
+// Each iteration claims partitions, handles the pages of records that have arrived in the `Inbox`, and makes the retries that are
+// due. That fixed order keeps any of the three from starving another. The handler calls between two commits are a "round".
+//
+// After a round, the worker keeps or drops each partition. If it keeps one, it holds on to the lease, and waits for more records
+// with a long poll. If it drops one, the next claim releases the lease.
 const errors_js_1 = require("../errors.js");
 const abort_js_1 = require("../runtime/abort.js");
 const claim_js_1 = require("./claim.js");
@@ -77,8 +80,8 @@ class SerialDispatcher {
         const msToRetry = Math.max(0, Math.min(...this.#failing.values()) - performance.now());
         if (inbox.isClaiming)
             return this.#condition.waitUntil(hasNews, msToRetry);
-        // A retry waits for the response to a new claim. Otherwise a partition that always arrived during a slow retry would be
-        // released each time.
+        // Wait for this claim's response even if a retry is due. A page that arrives during a slow retry is released unhandled, and
+        // that could happen to the same partition every time.
         void inbox.claim(Math.round(Math.min(claim_js_1.claimWaitMs, msToRetry)));
         return this.#condition.waitUntil(hasNews);
     }
@@ -87,20 +90,24 @@ class SerialDispatcher {
         const { lease, page } = batch;
         this.#failing.delete(batch);
         const from = page.nextOffset - 1;
-        const now = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { }); // if the read fails, the record is retried as usual
-        if (now?.trimmed)
+        // A deadline of 0 allows one attempt. If that read fails, the handler gets the record as it was.
+        const reread = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { });
+        if (reread?.trimmed)
             return this.#claims.drop(lease); // the next claim reports the trimmed records, and continues after them
-        if (now && now.nextOffset > from && now.records[0]?.offset !== from)
-            page.records = [];
+        if (reread && reread.nextOffset > from && reread.records[0]?.offset !== from)
+            page.records = []; // it was erased
         const batches = [batch];
         await this.#runRound(() => batches.pop());
     }
-    /** Handles the batches that `next` returns, and commits them. */
+    /**
+     * Handles the batches that `next` returns, and commits them. If that takes longer than `busyMs`, the partitions that wait in the
+     * inbox are released, so that other workers can have them.
+     */
     async #runRound(next) {
         const began = performance.now();
         const round = new round_js_1.Round(this.#job, this.#claims.policy, this.#inbox, (finished, current) => this.#commitDuringSlowCall(finished, current));
-        const busy = setInterval(() => this.#inbox.releaseAll(), claim_policy_js_1.busyMs);
-        const batches = await round.run(next).finally(() => clearInterval(busy));
+        const releaseTimer = setInterval(() => this.#inbox.releaseAll(), claim_policy_js_1.busyMs);
+        const batches = await round.run(next).finally(() => clearInterval(releaseTimer));
         const quick = performance.now() - began < claim_policy_js_1.busyMs;
         if (!quick)
             this.#inbox.releaseAll(); // a handler that never awaits has kept the timer above from firing
@@ -113,7 +120,10 @@ class SerialDispatcher {
         await this.#keepOrDrop(finished, false);
         this.#claims.releaseDropped();
     }
-    /** Decides for each committed batch whether its partition is kept, dropped, or waits for a retry. */
+    /**
+     * Decides for each committed batch whether its partition is kept, dropped, or waits for a retry. `quick` is true if the round
+     * took less than `busyMs`.
+     */
     async #keepOrDrop(batches, quick) {
         for (const batch of batches) {
             const { lease, page, failure } = batch;
@@ -137,6 +147,7 @@ class SerialDispatcher {
         const batch = { lease, page: alone, results: [], failures: failures + 1 };
         const failure = { partition: lease.partition, record, attempt: batch.failures, error };
         const { delayMs, variants } = (0, failures_js_1.countFailure)(this.#job, failure);
+        // After the last attempt, `variants` has the dead letter, followed by fallbacks in case the server refuses its content.
         if (variants) {
             await (0, failures_js_1.storeFirstAcceptedVariant)(variants, (variant) => (0, results_js_1.commitInHalves)(this.#commits, { ...batch, results: [variant] }, 1));
             if (isCommitted(lease, record.offset))
