@@ -158,7 +158,7 @@ class PromptTest(Case):
             self.assertEqual((len(claimed), self.positions(topic)), (3, [(3, None)] * 3))
 
     def test_idle_worker_holds_nothing(self):
-        for concurrency, module in (1, "_serial"), (4, "_concurrent"):
+        for concurrency, module in (1, "_worker.serial"), (4, "_worker.pool"):
             topic = self.topic(module, values=[0])
             with mock.patch(f"oncelog.{module}.KEEP_TIME", 0.2):
                 worker = self.background(topic, lambda _: None, concurrency=concurrency)
