@@ -1,21 +1,29 @@
-// Decides when a concurrent worker releases a partition that still has work, so that other programs get some of the load.
+// Decides when a concurrent worker releases a partition that still has work, so that other programs get some of the load. The
+// worker's main loop (pool.ts) calls `review` periodically for each of its partitions.
 //
-// The partition must first be drained: it starts no more calls, and waits until its running calls have ended. All of its keys
-// wait meanwhile, so a drain is short, and happens only while the worker has something else to do.
+// A busy partition normally stays with its worker for at least a "time slice" of `timeSliceMs`. Before it is released, it must be
+// "drained": it starts no more handler calls, and waits until its running calls have ended. All of its records wait meanwhile, so
+// a drain is cancelled if it takes too long. A drain begins only if the worker has something else to do: another of its
+// partitions has work, or a partition with records has no worker.
 import type { Claims } from "./claim.js";
 import type { PoolPartition } from "./pool_partition.js";
 
 /** How long a worker handles a busy partition before it may release it. */
 const timeSliceMs = 10_000;
+/** A drain is allowed at least this much time, however fast the handler is. */
 const shortestDrainMs = 1_000;
 /** How many recent calls are used for the median duration of a call. */
 const sampleSize = 32;
 
+/** The state of a partition's current time slice. All times are values of `performance.now()`. */
 interface TimeSlice {
   end: number;
   /** When to ask the server again whether a partition with records has no worker. */
   askAt: number;
-  /** The drain in progress. `forHeld` is true if it began because another partition of this worker had work. */
+  /**
+   * The drain in progress, which is cancelled at `end`. `forHeld` is true if it began because another partition that this worker
+   * holds had work.
+   */
   drain?: { end: number; forHeld: boolean };
 }
 
@@ -35,7 +43,10 @@ export class Handover {
     this.#durations[this.#calls++ % sampleSize] = ms;
   }
 
-  /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
+  /**
+   * Begins to drain a partition whose time slice has ended, or cancels a drain. `held` lists the worker's partitions. `canSpare`
+   * says that the others have enough waiting records to keep the worker busy, and ends the time slice early.
+   */
   review(partition: PoolPartition, held: PoolPartition[], canSpare: boolean): void {
     const slice = this.#slices.get(partition);
     const now = performance.now();
@@ -61,8 +72,12 @@ export class Handover {
   }
 
   /**
-   * Tells whether a partition may be drained. It must have no slow call and no failing record, whose attempts the next worker
-   * would count from 1 again. Nor may it be reading past a long run of one key, which the next worker would have to read again.
+   * Tells whether a partition may be drained. It must be active, and none of these may apply:
+   *
+   * - A call has already been running for longer than a drain may take.
+   * - A record is failing. The next worker would count its attempts from 1 again.
+   * - The partition is reading past many records with the same key, to find one that can start. The next worker would have to
+   *   read them all again.
    */
   #mayDrain(partition: PoolPartition): boolean {
     const slowSince = performance.now() - this.#drainMs();

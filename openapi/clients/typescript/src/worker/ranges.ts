@@ -1,4 +1,5 @@
-// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
+// Parses, formats and searches ranges of offsets. A concurrent worker finishes records out of order. So besides the position,
+// which is the first unfinished offset, its commits list the ranges of later offsets that are done.
 
 /** The offsets from `first` to `last`, both included. Lists of ranges are in ascending order. */
 export type Range = [first: number, last: number];
@@ -39,5 +40,8 @@ export function covers(ranges: Range[], first: number, last = first): boolean {
   return range !== undefined && range[0] <= first;
 }
 
-/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
+/**
+ * Returns the ranges that are new or have grown since `earlier`. A range that has grown is returned whole, because its new parts
+ * could be several ranges, and their number could exceed the server's limit.
+ */
 export const changedSince = (ranges: Range[], earlier: Range[] = []): Range[] => ranges.filter(([first, last]) => !covers(earlier, first, last));

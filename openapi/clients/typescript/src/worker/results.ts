@@ -1,4 +1,7 @@
-// Commits a serial worker's round together with its results. If the server refuses them, this finds the record that is to blame.
+// Commits a serial worker's "round", which is the handler calls that it has made since its last commit (round.ts).
+//
+// In `transform`, the handler returns records, which are its "results". They are stored in one transaction with the commit. If
+// the server refuses that transaction, this file finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import type { PartitionLease } from "./claim.js";
@@ -11,9 +14,11 @@ import { splitForTransactions } from "./transaction_size.js";
 export interface HandlerBatch {
   lease: PartitionLease;
   page: RecordPage;
-  /** The results of each record that is handled and not committed yet. */
+  /** The results of the records that are handled and not committed yet. `results[i]` belongs to `page.records[i]`. */
   results: Outgoing[][];
-  /** The error of the record after those. It is wrapped, because anything can be thrown, even undefined. */
+  /**
+   * The error of the first record that has no entry in `results`. It is wrapped, because anything can be thrown, even undefined.
+   */
   failure?: { error: unknown };
   /** How often the page's first record has failed. */
   failures: number;
@@ -37,7 +42,10 @@ export async function commitRound(job: Job, commits: Commits, round: HandlerBatc
   }
 }
 
-/** Commits several batches together. After a refusal, it leaves out the fenced batches, or else bisects to find the one to blame. */
+/**
+ * Commits several batches together. If the server refuses that because some leases have ended (are fenced), it tries again
+ * without their batches. After any other refusal, it bisects to find the batch to blame.
+ */
 async function commitBatches(job: Job, commits: Commits, all: HandlerBatch[]): Promise<void> {
   let batches = all;
   for (let refusals = 1; batches.length > 1; refusals++) {

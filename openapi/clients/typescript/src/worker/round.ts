@@ -1,4 +1,8 @@
-// A round consists of the handler calls that a serial worker makes between two commits.
+// Runs one "round" of a serial worker, which is the handler calls that it makes between two commits. The worker's main loop
+// (serial.ts) creates a `Round` each time, and commits the batches that it returns.
+//
+// A batch is a page of records from one partition, together with its "results": the records that the handler of `transform`
+// returns.
 import { decodeCopy, type Outgoing } from "../record.js";
 import { busyMs, type ClaimPolicy } from "./claim_policy.js";
 import type { Inbox } from "./inbox.js";
@@ -6,15 +10,18 @@ import type { Job } from "./job.js";
 import type { HandlerBatch } from "./results.js";
 
 /**
- * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
- * served.
+ * A round ends after this time, or when the JSON text of its results is longer than `roundChars`. Its work is then committed, and
+ * other partitions are served.
  */
 export const roundMs = 1_000;
 const roundChars = 256 << 10;
 /** How often a round checks whether its call has turned slow. A timer for each call would slow down a fast handler. */
 const watchMs = 50;
 
-/** Commits the calls before a slow call, which belongs to the `current` batch. The round no longer tracks the `finished` batches. */
+/**
+ * Commits the calls that have ended, while a slow call of the `current` batch is still running. It takes over the `finished`
+ * batches, which `run` then does not return.
+ */
 type CommitEarly = (finished: HandlerBatch[], current: HandlerBatch) => Promise<void>;
 
 export class Round {
@@ -25,7 +32,9 @@ export class Round {
   readonly #end = performance.now() + roundMs;
   /** The batches of this round. The last one is being handled. */
   readonly #batches: HandlerBatch[] = [];
+  /** The number of records that the round has handled successfully. */
   #records = 0;
+  /** The total length of their results, as JSON text. */
   #chars = 0;
   /** When the current call began, or the last one ended. */
   #callBoundary = 0;
@@ -76,7 +85,8 @@ export class Round {
     }
 
     if (hasRecords) this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
-    // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to.
+    // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to. If this page was
+    // finished, the limit doubles. Otherwise it becomes twice the number of records that the round has handled.
     const managed = this.#records === recordsAfterPage ? this.#inbox.limit : Math.max(this.#records, 1);
     this.#inbox.limit = Math.min(maxRecords, 2 * managed);
   }

@@ -1,5 +1,8 @@
 // Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
 // limits, and a refused transaction fails the server's health check.
+//
+// A "result" is a record that the handler of `transform` has returned. It is stored in one transaction with the commit of the
+// record that caused it. results.ts sends the transactions.
 import { type Outgoing, route } from "../record.js";
 import type { TopicMetadata } from "../topics.js";
 import type { Job } from "./job.js";
@@ -17,8 +20,10 @@ const assumedLimits: TopicLimits = { partitions: 2 ** 31, maxBatchBytes: maxByte
 
 /** What one result takes up in a transaction. */
 interface SizedResult {
+  /** The topic and the partition that get the result, as "topic/partition". */
   destination: string;
   bytes: number;
+  /** The topic's limit on the bytes that one transaction appends to one partition. */
   maxBatchBytes: number;
 }
 
@@ -28,7 +33,10 @@ interface Source {
   results: Outgoing[][];
 }
 
-/** Sources that fit into one transaction, or a single source with the number of its records in each of several transactions. */
+/**
+ * Either sources that fit into one transaction `together`, or one source that needs several transactions `alone`. `counts` says
+ * how many of its handled records each of those commits.
+ */
 export type Group<T> = { together: T[] } | { alone: T; counts: number[] };
 
 /** Divides sources into groups that keep to the limits. No source is in two groups, so the groups can be committed in parallel. */
@@ -78,7 +86,10 @@ function measure(record: Outgoing, limits: Map<string, TopicLimits>, sourceParti
   return { destination: `${record.topic}/${route(record, partitions, () => sourcePartition)}`, bytes, maxBatchBytes };
 }
 
-/** Takes the results of each item, and returns how many consecutive items go into each transaction. */
+/**
+ * Divides a list of items among transactions, in order, and returns the number of items in each. An item is the results of one
+ * record or of one source. It is never split, so one that exceeds the limits gets a transaction of its own.
+ */
 function countsThatFit(items: SizedResult[][], maxItems: number): number[] {
   const counts: number[] = [];
   let size = new TransactionSize();

@@ -1,10 +1,18 @@
-// A window tracks the open records of one partition: those that have been read, and are not finished. It decides which of them
-// may be handled concurrently, and which offsets can be committed. It has no clock, makes no request, and keeps no content.
+// A window tracks the "open" records of one partition of a concurrent worker: those that have been read, and are not finished. It
+// decides which of them may be handled concurrently, and which offsets can be committed. It has no clock, makes no request, and
+// keeps no content. `PoolPartition` (pool_partition.ts) drives it.
+//
+// A record is opened by `add`. It is "queued" while an earlier open record has the same key, and then "ready". `take` puts it "in
+// flight". From there, `finish` ends it, or `fail` makes it "delayed" until `wake` makes it ready again. A record that has never
+// failed is "untried".
+//
+// The window stores "runs" of consecutive records with the same key. A bulk import for one key therefore takes one entry, and
+// reading can continue to other keys.
 //
 // It is a port of the Go package store/window, which gives the reasons for its rules, and passes the same test cases.
 import { covers, type Progress, type Range, search } from "./ranges.js";
 
-/** How far beyond its `nextOffset` a position can store offsets. */
+/** The server accepts a done offset only if it is less than this far beyond the committed position. */
 const maxAhead = 1_000_000;
 /** The window's circuit breaker opens when this many first attempts have failed since the last success. It is then `braked`. */
 const brakeAfter = 10;
@@ -20,7 +28,7 @@ interface SameKeyRange {
   last: number;
   key: PerKeyQueue | undefined;
   nextOfKey: SameKeyRange | undefined;
-  /** This and the following fields describe the first record. A record is queued while an earlier open record has its key. */
+  /** This and the following fields describe the run's first record. */
   state: "queued" | "ready" | "in flight" | "delayed";
   failures: number;
   /** The number of the record's latest attempt. The window numbers all attempts in the order of their starts. */
@@ -34,7 +42,10 @@ interface PerKeyQueue {
   id: string | number;
   first: SameKeyRange;
   last: SameKeyRange;
-  /** The `firstFailed` of the key's first dead letter since its last success, or 0 if it has had none. */
+  /**
+   * The `firstFailed` of the key's first dead letter since its last success, or 0 if it has had none. If an attempt with a higher
+   * number succeeds, the handler works, and the fault lies with this key. See `isHopeless`.
+   */
   suspect: number;
 }
 
@@ -43,16 +54,21 @@ export interface Taken {
   offset: number;
   key: string | number | undefined;
   failures: number;
-  /** True if it was the newest untried record. The next such records will then come from the offsets before it. */
+  /**
+   * True if `take` chose the newest untried record instead of the oldest. It then works backwards, so the caller should fetch the
+   * records before this one, and not those after it.
+   */
   newest: boolean;
 }
 
 export class Window {
+  /** The window's capacity. Each run and each range in `#ahead` counts as one. */
   readonly #size: number;
   /** The runs in offset order, which is the order in which they are added. */
   readonly #runs = new Set<SameKeyRange>();
   readonly #byFirst = new Map<number, SameKeyRange>();
   readonly #keys = new Map<string | number, PerKeyQueue>();
+  /** The run with the lowest open offset. */
   #lowest: SameKeyRange | undefined;
   /** An iterator over the runs after the lowest. It is kept, because a new iterator would have to skip all deleted entries. */
   #higher = this.#runs.values();
@@ -61,7 +77,7 @@ export class Window {
   #failing = 0;
   /** The next offset to read. Every offset before it is open or done. */
   #next = 0;
-  /** The ranges that were done before the claim, and that reading has not reached yet. */
+  /** The ranges of offsets that were already done when the partition was claimed, and that reading has not reached yet. */
   readonly #ahead: Range[];
   /** True if no run has been opened since reading passed one of those ranges. */
   #afterGap = false;
@@ -78,8 +94,9 @@ export class Window {
   #tookNewest = false;
 
   /**
-   * `first` and `done` are a claim's first offset and done ranges. The window stays one below the server's limit `maxRanges`, so
-   * that every commit fits.
+   * `first` is the offset at which the claim starts, and `done` has the later offsets that are already done. `maxRanges` is the
+   * server's limit on done ranges. The capacity is one less, so that every commit fits: at most one done range follows each run,
+   * and a dead letter for the oldest record can add one more.
    */
   constructor(first: number, done: Range[], maxRanges: number) {
     this.#size = maxRanges - 1;
@@ -158,7 +175,10 @@ export class Window {
     }
   }
 
-  /** Like `pass`, but returns how many of the offsets that it passes were not done yet. */
+  /**
+   * Like `pass`, but returns how many of the offsets that it passes were not done yet. The caller reports those as deleted by
+   * retention.
+   */
   skip(offset: number): number {
     if (offset <= this.#next) return 0;
     const done = this.#ahead.reduce((sum, [first, last]) => sum + Math.max(0, Math.min(last + 1, offset) - first), 0);
@@ -172,8 +192,9 @@ export class Window {
   }
 
   /**
-   * Starts a record. Retries go first, followed by untried records, oldest first. While the window is wary, it alternates between
-   * the oldest and the newest untried record. While it is braked, the newest untried record goes before all others.
+   * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
+   * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
+   * the newest untried record goes before all others.
    */
   take(mayRetry: boolean): Taken | undefined {
     let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
@@ -255,6 +276,7 @@ export class Window {
     return this.isHopeless(offset) && this.room === 0;
   }
 
+  /** Closes the circuit breaker. */
   unbrake(): void {
     this.#failed = 0;
   }
@@ -336,8 +358,8 @@ export class Window {
   }
 
   /**
-   * How many more runs fit. One always fits after one of the claim's done ranges, or a restart could leave no space to read past
-   * failing records.
+   * How many more runs fit. One always fits if no record is open, or directly after a range from `#ahead`. After a restart, those
+   * ranges may fill the whole window, and the unfinished records between them must still be read.
    */
   get #free(): number {
     return Math.max(this.#size - this.#runs.size - this.#ahead.length, !this.#lowest || this.#afterGap ? 1 : 0);
