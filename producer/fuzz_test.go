@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -266,10 +267,12 @@ func checkProducer(t *testing.T, c cannedResponse, op string) {
 func FuzzTokenFile(f *testing.F) {
 	for _, text := range []string{
 		"onc_abc\n", "  token  ", "", "\n", "two\nlines", "ü", "\x00", "a\tb", strings.Repeat("x", 1<<16),
+		"# a comment\nonc_abc", `TOKEN="onc_abc"`, "Bearer onc_abc",
 	} {
 		f.Add([]byte(text))
 	}
 
+	bareToken := regexp.MustCompile(`^[\w.~+/-]+=*$`)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		path := filepath.Join(t.TempDir(), "token")
 		if err := os.WriteFile(path, text, 0o600); err != nil {
@@ -286,9 +289,15 @@ func FuzzTokenFile(f *testing.F) {
 		token := strings.TrimSpace(string(clean))
 		_, err = client.AllocateProducer(t.Context())
 
+		// The client drops comments, NAME=, quotes and the word Bearer, so only a bare token must be sent whole.
+		sent, isBearer := strings.CutPrefix(seen.authorization, "Bearer ")
+		isFromFile := isBearer && sent != "" && strings.Contains(token, sent)
+
 		switch {
-		case err == nil && (token == "" || seen.authorization != "Bearer "+token):
-			t.Errorf("for the file %q, the client sent %q, want its non-empty token", text, seen.authorization)
+		case err == nil && !isFromFile:
+			t.Errorf("for the file %q, the client sent %q, want a token from the file", text, seen.authorization)
+		case err == nil && bareToken.MatchString(token) && sent != token:
+			t.Errorf("for the file %q, the client sent %q, want the whole token", text, seen.authorization)
 		case err != nil && seen.authorization != "":
 			t.Errorf("the token was sent, but the request failed: %v", err)
 		case err != nil && len(token) > 3 && strings.Contains(err.Error(), token):
