@@ -17,8 +17,8 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
-// TestGoGuidePrograms runs the two programs of the Go guide as they are on the page. It kills the importer, the worker
-// and the server while they have records to process, and expects one receipt for each purchase.
+// TestGoGuidePrograms runs the three programs of the Go guide as they are on the page. It kills the importer, the worker
+// and the server while they have records to process, and expects the reader to print one receipt for each purchase.
 func TestGoGuidePrograms(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -43,6 +43,7 @@ func TestGoGuidePrograms(t *testing.T) {
 		waitUntil(t, startTimeout, fmt.Sprint("there are ", n, " receipts"), func() bool { return receipts() >= n })
 	}
 
+	r.startProgram("receipts")
 	for round := range rounds {
 		before := receipts()
 		importer, input := r.startProgram("importer")
@@ -75,11 +76,16 @@ func TestGoGuidePrograms(t *testing.T) {
 		t.Fatalf("got %d purchases and %d receipts, want %d of each", n, receipts(), len(purchases))
 	}
 
-	printed := slices.Collect(strings.Lines(g.oncelog("consume", "receipts")))
+	var printed []string
+	waitUntil(t, startTimeout, "the reader has printed all receipts", func() bool {
+		printed = regexp.MustCompile(`receipt for .*\n`).FindAllString(r.outputOf("receipts"), -1)
+		return len(printed) >= len(want)
+	})
+
 	slices.Sort(printed)
 	slices.Sort(want)
 	if strings.Join(printed, "") != strings.Join(want, "\n")+"\n" {
-		t.Errorf("the topic's %d records are not one receipt for each of the %d purchases", len(printed), len(want))
+		t.Errorf("the reader's %d lines are not one receipt for each of the %d purchases", len(printed), len(want))
 	}
 
 	r.wantImporterToExitAtItsFirstError(strings.ReplaceAll(strings.Join(purchases, ""), ",", ";"))
