@@ -84,6 +84,6 @@ func TestEventsOfADurableStreamArePrivate(t *testing.T) {
 	e := newEnv(t, withDurableStreams).unchecked()
 	e.do("PUT", "/v1/stream/s", "[1]", contentTypeJSON).wantStatus(201)
 
-	_, response := e.openEventStream(t.Context(), "/v1/stream/s?offset=-1&live=sse") //nolint:bodyclose // The harness closes it.
+	_, response := e.openEventStream(t.Context(), "/v1/stream/s?offset=-1&live=sse")
 	expectEqual(t, "private, no-cache, no-store", response.Header.Get("Cache-Control"))
 }
