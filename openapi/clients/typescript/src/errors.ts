@@ -1,8 +1,17 @@
-// The errors that the client throws.
+// The errors that the client throws, and the functions with which the client classifies them.
 import type { components } from "./api.js";
 
+/** The JSON body of the server's error responses. */
 export type Problem = components["schemas"]["Problem"];
 
+/**
+ * The contents of an `OncelogError`. The client adds four codes to the server's:
+ *
+ * - "unreachable": the request got no response.
+ * - "foreign-answer": the response is not in oncelog's format, and may come from a proxy.
+ * - "stopped": the record was not sent, because an earlier record of the named producer has failed.
+ * - "blocked": the record was not accepted, because the send buffer is full and the server is not taking records.
+ */
 type Failure = Pick<Problem, "detail" | "outcome" | "retryable"> & {
   code: Problem["code"] | "unreachable" | "foreign-answer" | "stopped" | "blocked";
 };
@@ -33,6 +42,7 @@ export class OncelogError extends Error {
   }
 }
 
+// Make `instanceof OncelogError` check the mark, so that it recognises the errors of both copies. Subclasses keep the usual check.
 Object.defineProperty(OncelogError.prototype, mark, { value: true });
 Object.defineProperty(OncelogError, Symbol.hasInstance, {
   value(this: typeof OncelogError, value: unknown): boolean {
@@ -71,12 +81,16 @@ export const autoCreatePauses = new WeakSet<OncelogError>();
 
 const stoppedMark = Symbol.for("oncelog.stopped");
 
-/** Marks an error that a producer gives for every further record, although its code is not "stopped". */
+/**
+ * Marks an error that a producer gives for every further record, although its code is not "stopped". `blamesProducer` looks for
+ * this mark.
+ */
 export const markStopped = (error: unknown): unknown => Object.defineProperty(error, stoppedMark, { value: true });
 
 /** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */
 export function blamesProducer(thrown: unknown): boolean {
-  const errors = new Set([thrown]); // the loop also visits those that it adds, and each only once, so a cycle ends it
+  // The loop also visits the errors that it adds. A set holds each only once, so a cycle of causes cannot make it run forever.
+  const errors = new Set([thrown]);
   for (const error of errors) {
     try {
       if (hasAnyCode(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error)) return true;

@@ -1,4 +1,6 @@
-// The text that a resuming producer has the server store with each batch: a version, the routing and a checksum.
+// Formats and parses a producer's bookmark. That is a short text which a producer with the option `resume` sends with each batch,
+// and which the server stores. The next run (resume.ts) reads it to route keys in the same way, and to check that its input has not
+// changed. It has a version, the routing, and a checksum of the partition's records so far:
 //
 //   json1 hash=4 crc=1a2b3c4d         keys are hashed over 4 partitions
 //   json1 partition=2 crc=1a2b3c4d    all records go to partition 2
@@ -6,7 +8,7 @@
 // The Python client writes the same. The Go client's version is "go1", which has the same routing but another
 // checksum. Later releases must read this format and compute the same checksum, so tests/bookmarks.json pins both.
 
-/** Decides the partition of records that name none. */
+/** The rule that chooses the partition of a record if the program has not given one. */
 export interface Routing {
   /** The number of partitions over which keys are hashed. */
   hashOver: number;

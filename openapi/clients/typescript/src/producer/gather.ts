@@ -12,6 +12,7 @@ const gatherTicks = 16;
  * fake timers.
  */
 export async function gather(size: () => number, enough: number): Promise<void> {
+  // `quiet` counts the microtasks since the last addition. Each `await undefined` waits for one.
   for (let quiet = 0; quiet < gatherTicks && size() < enough; ) {
     const before = size();
     await undefined;

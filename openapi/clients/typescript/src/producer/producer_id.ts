@@ -1,4 +1,10 @@
 // The producer ids under which a client sends its batches: how it gets them, and when it must replace them.
+//
+// A "claim" is the request that gets an id. A producer without a name gets a new id from each claim. A named producer always gets
+// the name's id with a new epoch, which fences earlier runs, and learns how far those runs have got in each partition.
+//
+// A "copy" of the program is another process with the same memory, as when a snapshot of a virtual machine is restored twice.
+// Copies have the same producer id, so their sequence numbers collide.
 import { path, type Schemas, type Server } from "../server.js";
 import { SharedRequest } from "../transport/deadline.js";
 
@@ -6,7 +12,7 @@ import { SharedRequest } from "../transport/deadline.js";
 export interface Place {
   /** The number of records that it has stored there, in all runs of the program. */
   nextSeq: number;
-  /** The offset of the last of them. */
+  /** The offset of the last of them, or null if there is none or it is unknown. */
   lastOffset: number | null;
 }
 
@@ -23,11 +29,15 @@ export interface ProducerId {
   epoch: number;
   /** The request that has returned the id. */
   claim: SharedRequest<Claim>;
-  /** How many possible copies of the program had been noted before that request. A later one makes this id unusable. */
+  /**
+   * The value of `ProducerIds`' counter of possible copies when that request began. If the counter has risen since, a copy of the
+   * program may have this id too, so it must not be used.
+   */
   copies: number;
 }
 
 type PartitionPosition = Place & { topic: string; partition: number; epoch: number };
+/** The response to a claim. Only that of a named producer has `partitions`. */
 type Claim = Schemas["ProducerID"] & { partitions?: PartitionPosition[] };
 
 /**
@@ -58,7 +68,9 @@ export class ProducerIds {
   /** The id and epoch that the claim of the name has returned; undefined until then. */
   namedId: Schemas["ProducerID"] | undefined;
   readonly #server: Server;
+  /** The request for the current id, which may have completed. It is undefined if the next sender must request a new id. */
   #claim: SharedRequest<Claim> | undefined;
+  /** How often the client has seen signs of a copy of the program. */
   #copies = 0;
   readonly #restores = new RestoreDetector();
 
@@ -74,7 +86,10 @@ export class ProducerIds {
     return { pid, epoch, claim, copies };
   }
 
-  /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
+  /**
+   * Takes an unused id from the `IdPool` for the partition senders, and returns true. Returns false if the producer has a name, or
+   * already has an id or is requesting one.
+   */
   offer(id: Schemas["ProducerID"]): boolean {
     if (this.#claim || this.name !== undefined) return false;
     this.#claim = new SharedRequest<Claim>(() => Promise.resolve(id));
@@ -132,7 +147,8 @@ export class ProducerIds {
   #startClaim(): SharedRequest<Claim> {
     if (!this.#claim) {
       const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", path("producers", this.name)];
-      // With "random-id", a server that starts on an empty disk does not issue ids again that running programs still use.
+      // The preference "random-id" asks for an id that is chosen at random. Otherwise a server that has restarted on an empty disk
+      // could issue an id that a running program still uses.
       const request = { member: "pid", prefer: "random-id" };
       this.#claim = new SharedRequest((deadline) => this.#server.call<Claim>(method, url, { ...request, deadline }));
       this.#claim.result.then(

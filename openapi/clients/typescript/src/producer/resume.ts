@@ -3,6 +3,9 @@
 // In each partition, the first records of the input are skipped, as many as the server has stored under the name. All records go
 // into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with its own at the last
 // skipped record, so nothing is sent to a partition whose input has changed.
+//
+// A "bookmark" is a short text that the server stores for the producer in each partition (bookmark.ts). It also records the
+// "routing", which is the rule that maps keys to partitions, because all runs must send a key to the same partition.
 import { hasAnyCode, OncelogError } from "../errors.js";
 import { type Ack, type Outgoing, partitionOf } from "../record.js";
 import { onExit } from "../runtime/process.js";
@@ -14,8 +17,9 @@ import type { ProducerIds } from "./producer_id.js";
 /** The progress of the input in one partition. */
 interface ResumedPartition {
   topic: string;
+  /** The partition's number in its topic. */
   number: number;
-  /** The number of records from earlier runs. */
+  /** The number of records that earlier runs have stored in the partition. */
   stored: number;
   /** The bookmark of earlier runs, if this client can read it. */
   bookmark?: Bookmark | undefined;
@@ -23,7 +27,7 @@ interface ResumedPartition {
   epoch?: number;
   /** Why the stored records cannot be compared with the input, as the end of an error message. */
   whyUncheckable?: string | undefined;
-  /** The number of records that this run has been given, and their checksum. */
+  /** The number of this run's input records that belong to the partition so far, including the skipped ones, and their checksum. */
   seen: number;
   checksum: number;
 }
@@ -33,10 +37,14 @@ interface ResumedTopic {
   metadata: TopicMetadata;
   routing: Routing;
   partitions: Map<number, ResumedPartition>;
-  /** A partition whose records show that earlier runs may have routed keys differently. */
+  /**
+   * A partition whose records show that earlier runs may have routed keys differently. If there is one, the first record that must
+   * be routed by its key stops the run.
+   */
   unexplained: ResumedPartition | undefined;
   /** A partition whose stored records cannot be compared with the input, although the program has asked for that check. */
   uncheckable: ResumedPartition | undefined;
+  /** True once the program has been warned that its keys go to only some of the topic's partitions. */
   hasWarned: boolean;
 }
 
@@ -48,12 +56,14 @@ export class RecordSkipper {
   readonly #server: Server;
   readonly #ids: ProducerIds;
   readonly #name: string;
+  /** False with `resume: "unchecked"`, which skips records by their count, without comparing checksums. */
   readonly #checked: boolean;
   /** The partitions by topic and number. This includes topics that only earlier runs have sent to. */
   readonly #partitions = new Map<string, Map<number, ResumedPartition>>();
   readonly #topics = new Map<string, ResumedTopic>();
   #loading: Promise<void> | undefined;
   #serverHasBookmarks = false;
+  /** The error that has stopped the run, because the input differs from the stored records or cannot be checked against them. */
   #mismatch: OncelogError | undefined;
   #hasInput = false;
   #hasWarnedOfUnreached = false;
@@ -85,7 +95,8 @@ export class RecordSkipper {
 
   /**
    * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
-   * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
+   * undefined. Any other record must not be sent. The result is then an acknowledgement if an earlier run has stored the record, or
+   * else an error.
    */
   accept(record: Outgoing, metadata: TopicMetadata): Ack | OncelogError | undefined {
     if (this.#mismatch) return this.#mismatch;
@@ -167,6 +178,7 @@ export class RecordSkipper {
     const reached = partitions.filter(({ seen }) => seen > 0);
     const isEmpty = topic === undefined ? !this.#hasInput : reached.length === 0;
     const hasNewRecords = reached.some(({ seen, stored }) => seen > stored);
+    // If the input had nothing new, it repeats the runs that wrote to the partitions it has reached. An epoch identifies a run.
     const repeatedRuns = new Set(hasNewRecords ? [] : reached.map(({ epoch }) => epoch));
 
     const short = partitions.find(({ seen, stored, epoch }) => seen < stored && (seen > 0 || isEmpty || repeatedRuns.has(epoch)));
@@ -183,6 +195,8 @@ export class RecordSkipper {
   }
 
   /**
+   * Claims the producer's name, and fetches the record count and the bookmark of each partition.
+   *
    * Each request here gets a new deadline. If a pause of the program had used up the records' deadlines, one lost response would
    * otherwise end the import.
    */
@@ -239,8 +253,9 @@ export class RecordSkipper {
     const routing = this.#chooseRouting(earlier, metadata);
     const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
 
-    // A bookmark with the default routing does not prove how earlier keys were routed, because a run that had to assume that
-    // routing writes such a bookmark too.
+    // The default routing sends all keys to partition 0. Records without a bookmark in another partition suggest that an earlier
+    // run has spread its keys instead. A bookmark with the default routing does not rule that out, because a run that had to assume
+    // that routing writes such a bookmark too.
     const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
     const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
 
@@ -252,10 +267,12 @@ export class RecordSkipper {
   /** Routes as earlier runs did. A record that went to another partition now would be stored a second time. */
   #chooseRouting(partitions: ResumedPartition[], metadata: TopicMetadata): Routing {
     const recorded = partitions.flatMap(({ bookmark }) => bookmark?.routing ?? []);
-    const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
+    // If the bookmarks disagree, the one that hashes keys over the most partitions wins, as in the Go client.
+    const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver);
     if (widest) return widest;
 
-    // This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
+    // No bookmark tells the routing. Any stored records are then assumed to come from a run without `resume`, which sends all keys
+    // to partition 0. Keys also stay there if the server cannot store bookmarks, because the next run could not learn the routing.
     const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
     return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
   }

@@ -11,7 +11,10 @@ import { onAbort } from "./abort.js";
 const hideEvents = ["pagehide", "freeze"];
 const showEvents = ["pageshow", "resume"];
 
-/** A frozen page runs no timers. If one fires, the page is running, even though no event has said so. */
+/**
+ * How long to wait for an event that says that the page is back. A frozen page runs no timers, so if this timeout fires, the page
+ * is running, even though no event has said so.
+ */
 const maxHiddenMs = 5_000;
 
 export const isInPage = (): boolean => "document" in globalThis && typeof globalThis.addEventListener === "function";

@@ -6,6 +6,7 @@
  */
 export type Deadline = number | ((retryAt: number, error: unknown) => boolean);
 
+/** Tells whether a request that has failed with `error` should end, instead of being retried at the time `retryAt`. */
 export const givesUp = (deadline: Deadline, retryAt: number, error: unknown): boolean =>
   typeof deadline === "function" ? deadline(retryAt, error) : retryAt > deadline;
 
@@ -48,6 +49,10 @@ export class SharedRequest<T> {
     this.#waiters.clear();
   }
 
+  /**
+   * Rejects the callers that cannot wait for a retry at `retryAt`. If none can wait, it returns true instead, which ends the
+   * request.
+   */
   #failOverdue(retryAt: number, error: unknown): boolean {
     const overdue = [...this.#waiters].filter(({ deadline }) => givesUp(deadline, retryAt, error));
     // If all callers are overdue, they fail with `result`. If they failed earlier, their next calls could join a request that is
