@@ -14,7 +14,7 @@ from ._record import Ack, EachAck, Record
 from ._server import Error
 from ._transaction import Transaction
 
-__version__ = "0.24.0"
+__version__ = "0.25.0"
 
 __all__ = [
     "Ack",
