@@ -15,6 +15,20 @@ func TestURLsAreShownWithoutTheirPasswords(t *testing.T) {
 		"http://[::1]/@team":                    "http://[::1]/@team",
 	} {
 		flags := ConnectionFlags{URL: url}
+		if got, want := flags.DisplayURL(), ShellQuote(want); got != want {
+			t.Errorf("%s is shown as %q, want %q", url, got, want)
+		}
+	}
+}
+
+func TestSuggestedCommandsKeepAnAtSignInThePath(t *testing.T) {
+	t.Parallel()
+	for url, want := range map[string]string{
+		"http://log.test:81/@team":          "http://log.test:81/@team",
+		"http://anna:secret@log.test/@team": "http://anna:xxxxx@log.test/@team",
+		`"http://anna:secret@log.test"`:     `"http://anna:xxxxx@log.test"`,
+	} {
+		flags := ConnectionFlags{URL: url}
 		if got, want := flags.FormatURLFlag(), " --url "+ShellQuote(want); got != want {
 			t.Errorf("%s is suggested as %q, want %q", url, got, want)
 		}
