@@ -1,4 +1,9 @@
 // The client's methods that manage topics, sources, pushes and dead letters.
+//
+// - A "source" makes a topic accept incoming webhooks.
+// - A "push" makes the server post a consumer's records to a URL.
+// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is resent successfully or
+//   dismissed.
 import { invalid, OncelogError } from "./errors.js";
 import { checkOptions } from "./options.js";
 import { recordsPath, startText } from "./reader.js";
@@ -6,6 +11,7 @@ import { path } from "./server.js";
 import { checkFilter, stringifySettings } from "./settings.js";
 import { nameOf, warnOfNonText } from "./slips.js";
 import { sendableKey } from "./transaction.js";
+/** The longest timeout that a push can have. `resend` waits for the push's request, so its response may take this long. */
 const maxPushTimeoutMs = 300_000;
 /** The administrative methods of `Client`. Their settings and responses are those of the HTTP API. */
 export class Admin {
@@ -131,14 +137,17 @@ export class Admin {
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", path("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
-    /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
+    /**
+     * Returns a consumer's open dead letters in `items`, or only those with the record key `key`. `topic` is the topic that the
+     * consumer reads, not its dead-letter topic.
+     */
     async listDeadLetters(topic, consumer, options = {}) {
         checkOptions("listDeadLetters", options);
         const { key } = options;
         warnOfNonText("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
-    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its dead letter is closed. */
+    /** Makes a push post a record once more, under its original id. If `result` is "accepted", its dead letter is closed. */
     async resend(topic, consumer, { partition, offset }) {
         return this.#call("POST", `${pushPath(topic, consumer)}/resend`, "result", { partition, offset }, maxPushTimeoutMs);
     }
@@ -179,9 +188,17 @@ export class Admin {
             query.set("pageToken", page.nextPageToken);
         }
     }
+    /**
+     * Sends a request with retries. `member` names a JSON field that a valid response must have, or is null if the response is a 204.
+     * `waitMs` is how much longer than usual the server may take to respond.
+     */
     #call(method, url, member, body, waitMs = 0) {
         return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && stringifySettings(body), waitMs });
     }
+    /**
+     * Sends a DELETE. The error `notFoundCode` counts as a success if an earlier attempt, whose response was lost, may have caused
+     * it.
+     */
     async #delete(url, notFoundCode) {
         try {
             await this.#call("DELETE", url, null);

@@ -1,4 +1,5 @@
-// Recognises a generator in place of a plain function. Calling it runs none of its body, so the call would look like a success.
+// Refuses a generator function as a worker's handler or as the function of a transaction. Calling a generator function runs none of
+// its body, so the call would look like a success although it has done nothing.
 /** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
 export class GeneratorError extends TypeError {
     constructor(cause) {

@@ -1,4 +1,5 @@
-// JSON that neither rounds integers nor drops content, as JSON.parse and JSON.stringify do.
+// Parses and writes JSON without losing data. JSON.parse rounds large integers, and JSON.stringify silently drops content, such as
+// the entries of a Map. The functions here keep every digit, and throw instead of dropping such content.
 import { invalid } from "./errors.js";
 /**
  * Returns a unique name. It ends in the time, because programs that are restored from one snapshot may draw the same random
@@ -18,8 +19,10 @@ function integerMark() {
 /** Like JSON.parse, but an integer beyond Number.MAX_SAFE_INTEGER becomes a bigint. */
 export function parse(text) {
     const parsed = JSON.parse(text);
+    // An unsafe integer has at least 16 digits, so most texts need no second pass.
     if (!/(?:^|[\s:,[-])\d{16}/.test(text))
         return parsed;
+    // Turn each unsafe integer outside of a string into a string with the prefix. Then parse again, and convert those to bigints.
     const prefix = integerMark();
     const token = /"|-?\d[\d.eE+-]*/g;
     let marked = "";
@@ -112,8 +115,8 @@ function isPlain(value, depth) {
  */
 const isLargeInteger = (n) => Math.abs(n) > Number.MAX_SAFE_INTEGER && Math.abs(n) < 1e21;
 /**
- * Describes a part of a value that JSON.stringify would turn into null, {} or an object of indexes. Returns undefined for any
- * other.
+ * Returns a description for an error message, such as "Map" or "NaN", if JSON.stringify would turn `part` into null, {} or an
+ * object of indexes. Otherwise it returns undefined. `part` is `parent[name]`, after its `toJSON` has been applied.
  */
 function lostAs(part, parent, name) {
     if (typeof part === "number")

@@ -1,12 +1,16 @@
 // Tracks how a reader ends: at the last record, with an error, or because the program cancels it.
+//
+// A reader (reader.ts) is a generator of records that is fed by a generator of pages. `run` wraps the pages, and `watch` wraps the
+// records, which the program iterates over.
 import { abort, onAbort, reasonOf } from "./runtime/abort.js";
 import { warnOnce } from "./slips.js";
+/** The abort reason when the program calls the reader's `return`. It ends the reader, and is never thrown to the program. */
 const cancelled = new Error("the reader was cancelled");
 export class ReaderLifetime {
     #cancel = new AbortController();
     #advice;
     #state = "open";
-    /** `advice` says how to continue after an early end. */
+    /** `advice` ends the warning about a reader that is used after it has ended early. It says how to continue reading. */
     constructor(advice) {
         this.#advice = advice;
     }

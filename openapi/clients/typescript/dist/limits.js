@@ -1,4 +1,5 @@
-// Asks a server for its capabilities and limits. Older servers refuse or ignore the parameters that they do not know.
+// Asks a server for its capabilities and limits, with GET /limits. The client checks them before it uses a newer feature, because
+// older servers refuse or ignore the parameters that they do not know.
 import { OncelogError } from "./errors.js";
 export async function fetchLimits(server, deadline, signal) {
     const response = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });

@@ -1,4 +1,7 @@
-// The options that callers pass: which ones each method takes, and copies of them.
+// Checks and copies the options that programs pass to the client's methods.
+//
+// In JavaScript, a method would silently ignore an option that is misspelled or belongs to another method. `checkOptions` warns of
+// those. It does not warn of names that resemble no option, because a program may keep its own fields in the same object.
 import { kindOf, warnOnce } from "./slips.js";
 const clientOptions = new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]);
 const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
@@ -63,6 +66,8 @@ export function checkOptions(method, options, next) {
         const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
         if (isFieldOfStoredRecord)
             continue;
+        // If this method takes the option under another name, suggest that name. Otherwise, point to the methods that take it. An
+        // ignored idempotency key is reported even in an object with other uses, because a repeated call would store duplicates.
         const right = meant.find((option) => accepted.has(option));
         if (right) {
             if (given[right] === undefined)

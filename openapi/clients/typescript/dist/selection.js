@@ -1,4 +1,6 @@
 // Turns the options `where` and `contains`, which select the records of a read, into query parameters.
+//
+// A "place" is the part of a record that a condition looks at: its key, a header, or a field of its JSON value.
 import { invalid } from "./errors.js";
 import { warnOfNonText } from "./slips.js";
 /** Returns the query parameters of the conditions that are given, each with & in front. */

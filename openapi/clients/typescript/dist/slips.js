@@ -12,8 +12,10 @@ export function warnOnce(message) {
     console.warn(`oncelog: ${message}`);
 }
 /**
- * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17 and
- * for "17" separately, and the server would mistake one for a retry of the other.
+ * Converts the name of a topic or another resource to the string that the server gets. `kind` says what is named, for the warning.
+ *
+ * The client keeps its state by name. Without this conversion, it would keep separate sequence numbers for the topics 17 and "17",
+ * and the server would mistake a record of one for a retry of the other.
  */
 export function nameOf(kind, name) {
     if (typeof name === "string")
@@ -23,7 +25,7 @@ export function nameOf(kind, name) {
     }
     return String(name);
 }
-/** Returns an option's number, or `fallback` if it has none. With NaN, a worker could wait forever. */
+/** Returns an option as a number, or `fallback` if it is missing or is not a number. With NaN, a worker could wait forever. */
 export function numberOption(option, given, fallback) {
     if (given === undefined)
         return fallback;

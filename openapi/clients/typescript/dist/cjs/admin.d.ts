@@ -98,11 +98,14 @@ export declare class Admin {
      * For older servers, see docs/upgrade.md.
      */
     setScheduled(topic: string, consumer: string, scheduled: boolean): Promise<Schemas["Consumer"]>;
-    /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
+    /**
+     * Returns a consumer's open dead letters in `items`, or only those with the record key `key`. `topic` is the topic that the
+     * consumer reads, not its dead-letter topic.
+     */
     listDeadLetters(topic: string, consumer: string, options?: {
         key?: string;
     }): Promise<Schemas["DeadLetterList"]>;
-    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its dead letter is closed. */
+    /** Makes a push post a record once more, under its original id. If `result` is "accepted", its dead letter is closed. */
     resend(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["ResendResponse"]>;
     /** Closes the dead letter of a record. */
     dismissDeadLetter(topic: string, consumer: string, { partition, offset }: RecordPosition): Promise<Schemas["DismissResponse"]>;

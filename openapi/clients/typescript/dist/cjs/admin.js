@@ -2,6 +2,11 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Admin = void 0;
 // The client's methods that manage topics, sources, pushes and dead letters.
+//
+// - A "source" makes a topic accept incoming webhooks.
+// - A "push" makes the server post a consumer's records to a URL.
+// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is resent successfully or
+//   dismissed.
 const errors_js_1 = require("./errors.js");
 const options_js_1 = require("./options.js");
 const reader_js_1 = require("./reader.js");
@@ -9,6 +14,7 @@ const server_js_1 = require("./server.js");
 const settings_js_1 = require("./settings.js");
 const slips_js_1 = require("./slips.js");
 const transaction_js_1 = require("./transaction.js");
+/** The longest timeout that a push can have. `resend` waits for the push's request, so its response may take this long. */
 const maxPushTimeoutMs = 300_000;
 /** The administrative methods of `Client`. Their settings and responses are those of the HTTP API. */
 class Admin {
@@ -134,14 +140,17 @@ class Admin {
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
-    /** Returns a consumer's open dead letters in `items`, or only those with a record key. `topic` is the one that it reads. */
+    /**
+     * Returns a consumer's open dead letters in `items`, or only those with the record key `key`. `topic` is the topic that the
+     * consumer reads, not its dead-letter topic.
+     */
     async listDeadLetters(topic, consumer, options = {}) {
         (0, options_js_1.checkOptions)("listDeadLetters", options);
         const { key } = options;
         (0, slips_js_1.warnOfNonText)("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
-    /** Makes a push post a record once more, under its first id. If `result` is "accepted", its dead letter is closed. */
+    /** Makes a push post a record once more, under its original id. If `result` is "accepted", its dead letter is closed. */
     async resend(topic, consumer, { partition, offset }) {
         return this.#call("POST", `${pushPath(topic, consumer)}/resend`, "result", { partition, offset }, maxPushTimeoutMs);
     }
@@ -182,9 +191,17 @@ class Admin {
             query.set("pageToken", page.nextPageToken);
         }
     }
+    /**
+     * Sends a request with retries. `member` names a JSON field that a valid response must have, or is null if the response is a 204.
+     * `waitMs` is how much longer than usual the server may take to respond.
+     */
     #call(method, url, member, body, waitMs = 0) {
         return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && (0, settings_js_1.stringifySettings)(body), waitMs });
     }
+    /**
+     * Sends a DELETE. The error `notFoundCode` counts as a success if an earlier attempt, whose response was lost, may have caused
+     * it.
+     */
     async #delete(url, notFoundCode) {
         try {
             await this.#call("DELETE", url, null);

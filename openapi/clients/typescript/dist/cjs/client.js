@@ -1,7 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Client = void 0;
-// The client that programs use.
+// The client that programs use. It checks the arguments of each call, and delegates the work: `send` to the `Producer`, appends and
+// transactions to the `Writer`, reads to reader.ts, and `work` and `transform` to worker/worker.ts.
+//
+// A method that passes `arguments[n]` to `checkOptions` may be used as a callback of Array.map. It then gets an index in place of
+// its options, followed by the array, and must not warn of that.
 // biome-ignore-all lint/complexity/noArguments: a parameter for what Array.map adds would become part of the public types
 const admin_js_1 = require("./admin.js");
 const errors_js_1 = require("./errors.js");
@@ -138,7 +142,8 @@ class Client extends admin_js_1.Admin {
         (0, options_js_1.checkOptions)("transform", options);
         checkHandler(handler);
         const subject = `the handler of ${consumer}`;
-        // A handler that takes the transaction may send rarely, as a filter does, so what it returns proves nothing.
+        // A handler without the parameter `tx` cannot send, so if it returns a value, its author probably expects that to be stored. A
+        // handler that takes `tx` gets no such warning, because it may send only rarely, as a filter does.
         let lacksTransaction = handler.length === 1;
         const handle = async (record) => {
             const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject);

@@ -1,7 +1,10 @@
 export interface Bookmark {
     /** The offset of the partition's next record. */
     offset: number;
-    /** The server refuses this cursor if a rollback has lost records before the offset. It is "" if unknown. */
+    /**
+     * The server's cursor after the page from which the bookmark came (END above), or "" if that is unknown. The reader uses it to
+     * detect a rollback, because the server refuses this cursor if records before it have been lost.
+     */
     pageEnd: string;
 }
 export interface Position {

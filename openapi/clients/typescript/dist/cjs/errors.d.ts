@@ -1,5 +1,14 @@
 import type { components } from "./api.js";
+/** The JSON body of the server's error responses. */
 export type Problem = components["schemas"]["Problem"];
+/**
+ * The contents of an `OncelogError`. The client adds four codes to the server's:
+ *
+ * - "unreachable": the request got no response.
+ * - "foreign-answer": the response is not in oncelog's format, and may come from a proxy.
+ * - "stopped": the record was not sent, because an earlier record of the named producer has failed.
+ * - "blocked": the record was not accepted, because the send buffer is full and the server is not taking records.
+ */
 type Failure = Pick<Problem, "detail" | "outcome" | "retryable"> & {
     code: Problem["code"] | "unreachable" | "foreign-answer" | "stopped" | "blocked";
 };
@@ -37,7 +46,10 @@ export declare function invalid(detail: string): TypeError;
 export declare function stopped(failure: unknown): OncelogError;
 /** The "unknown-topic" errors whose topic was deleted recently. For a while, an append does not create such a topic again. */
 export declare const autoCreatePauses: WeakSet<OncelogError>;
-/** Marks an error that a producer gives for every further record, although its code is not "stopped". */
+/**
+ * Marks an error that a producer gives for every further record, although its code is not "stopped". `blamesProducer` looks for
+ * this mark.
+ */
 export declare const markStopped: (error: unknown) => unknown;
 /** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */
 export declare function blamesProducer(thrown: unknown): boolean;

@@ -30,6 +30,7 @@ class OncelogError extends Error {
     }
 }
 exports.OncelogError = OncelogError;
+// Make `instanceof OncelogError` check the mark, so that it recognises the errors of both copies. Subclasses keep the usual check.
 Object.defineProperty(OncelogError.prototype, mark, { value: true });
 Object.defineProperty(OncelogError, Symbol.hasInstance, {
     value(value) {
@@ -64,12 +65,16 @@ function stopped(failure) {
 /** The "unknown-topic" errors whose topic was deleted recently. For a while, an append does not create such a topic again. */
 exports.autoCreatePauses = new WeakSet();
 const stoppedMark = Symbol.for("oncelog.stopped");
-/** Marks an error that a producer gives for every further record, although its code is not "stopped". */
+/**
+ * Marks an error that a producer gives for every further record, although its code is not "stopped". `blamesProducer` looks for
+ * this mark.
+ */
 const markStopped = (error) => Object.defineProperty(error, stoppedMark, { value: true });
 exports.markStopped = markStopped;
 /** Tells whether an error, or any that it wraps in `cause` or `errors`, comes from a producer that is fenced or has stopped. */
 function blamesProducer(thrown) {
-    const errors = new Set([thrown]); // the loop also visits those that it adds, and each only once, so a cycle ends it
+    // The loop also visits the errors that it adds. A set holds each only once, so a cycle of causes cannot make it run forever.
+    const errors = new Set([thrown]);
     for (const error of errors) {
         try {
             if ((0, exports.hasAnyCode)(error, ["producer-fenced", "stopped"]) || stoppedMark in Object(error))

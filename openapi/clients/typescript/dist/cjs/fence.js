@@ -3,20 +3,24 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.NameFence = void 0;
 // Lets the server refuse the appends and transactions of a named client that another one has replaced.
 //
-// The batches of `send` carry the name's producer id and epoch. These other writes do not, so they get them in a header.
+// A client "claims" its producer name by asking the server for the name's producer id and a new epoch. That fences the clients with
+// older epochs. The batches of `send` carry the id and the epoch in their bodies. Appends and transactions do not, so they get them
+// in the header Producer-Fence.
 const errors_js_1 = require("./errors.js");
 const server_js_1 = require("./server.js");
 /** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
 const headerIsLost = "the server is older than 0.17, or a proxy drops or does not allow the header Producer-Fence";
-/** Only pages and their workers have an origin. */
+/** Only web pages and their web workers have an origin. */
 const isInBrowser = () => "origin" in globalThis;
+/** Tells whether an error comes from an HTTP response, as opposed to a network failure or a timeout. */
 const isResponse = (error) => error instanceof errors_js_1.OncelogError && error.status !== 0;
 /** Distinguishes a refusal of the claim from an outage or a wrong token, which would fail the transaction too. */
 const isClaimRefused = (error) => isResponse(error) && error.status !== 401 && (!error.retryable || error.code === "rate-limited");
 class NameFence {
     #server;
     #ids;
+    /** The last check of whether the browser can send the header. Its result is reused until `validUntil`. */
     #probe;
     #claimsPausedUntil = 0;
     #hasWarned = false;
@@ -65,7 +69,7 @@ class NameFence {
             probe.validUntil = 0;
             return throwAsNotApplied(error);
         });
-        // A success is kept, so that a bad connection cannot switch the fence off later.
+        // A success is kept forever. A later probe could fail because of a bad connection, and that would switch fencing off.
         if (isAllowed)
             probe.validUntil = Infinity;
         else
@@ -84,6 +88,7 @@ class NameFence {
             const attempt = await this.#server.attempt("GET", url, withHeader);
             if ("answer" in attempt || isResponse(attempt.error))
                 return true;
+            // Wait until the server responds to the request without the header. Any response will do, even an error.
             await this.#server.call("GET", url, plain).catch((error) => {
                 if (!isResponse(error))
                     throw error;

@@ -1,5 +1,6 @@
 "use strict";
-// Recognises a generator in place of a plain function. Calling it runs none of its body, so the call would look like a success.
+// Refuses a generator function as a worker's handler or as the function of a transaction. Calling a generator function runs none of
+// its body, so the call would look like a success although it has done nothing.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.GeneratorError = void 0;
 exports.refuseGeneratorFunction = refuseGeneratorFunction;

@@ -1,6 +1,6 @@
 export declare class ReaderLifetime {
     #private;
-    /** `advice` says how to continue after an early end. */
+    /** `advice` ends the warning about a reader that is used after it has ended early. It says how to continue reading. */
     constructor(advice: string);
     /** The signal for the reader's requests. It is aborted when the reader is cancelled. */
     get signal(): AbortSignal;

@@ -1,14 +1,21 @@
 import type { Server } from "./server.js";
 import type { Deadline } from "./transport/deadline.js";
 export interface Limits {
+    /** True if topics can be closed. */
     closesTopics: boolean;
+    /** True if the server stores its records in Kafka instead of on its own disk. */
     isGateway: boolean;
+    /** True if a worker's commit may have the field `within`, a cursor with which the server detects a rollback. */
     commitsWithin: boolean;
+    /** True if a worker's claim may have the field `keep`, and its commit the field `after`. See docs/worker-protocol.md. */
     takesPositions: boolean;
+    /** True if a worker's claim may have the field `release`, which ends single leases. A lease's generation is its number. */
     releasesByGeneration: boolean;
+    /** How many ranges of offsets that were finished out of order a consumer may have in one partition. */
     maxDoneRanges: number | undefined;
+    /** Tells whether a topic is under one of the server's stream prefixes. Such a topic is created by its first append. */
     isStream(topic: string): boolean;
-    /** Throws "unsupported" unless the server has the capability that a feature needs. */
+    /** Throws "unsupported" unless the server has the capability that a feature needs. `release` is the first release that has it. */
     require(capability: string, feature: string, release?: string): void;
     /** Returns the number of partitions with which an append creates a missing topic; 0 if it does not. */
     newPartitions(topic: string): number;

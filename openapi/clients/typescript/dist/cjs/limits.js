@@ -1,7 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.fetchLimits = fetchLimits;
-// Asks a server for its capabilities and limits. Older servers refuse or ignore the parameters that they do not know.
+// Asks a server for its capabilities and limits, with GET /limits. The client checks them before it uses a newer feature, because
+// older servers refuse or ignore the parameters that they do not know.
 const errors_js_1 = require("./errors.js");
 async function fetchLimits(server, deadline, signal) {
     const response = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });

@@ -2,7 +2,10 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkOptions = checkOptions;
 exports.copyOptions = copyOptions;
-// The options that callers pass: which ones each method takes, and copies of them.
+// Checks and copies the options that programs pass to the client's methods.
+//
+// In JavaScript, a method would silently ignore an option that is misspelled or belongs to another method. `checkOptions` warns of
+// those. It does not warn of names that resemble no option, because a program may keep its own fields in the same object.
 const slips_js_1 = require("./slips.js");
 const clientOptions = new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]);
 const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
@@ -67,6 +70,8 @@ function checkOptions(method, options, next) {
         const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
         if (isFieldOfStoredRecord)
             continue;
+        // If this method takes the option under another name, suggest that name. Otherwise, point to the methods that take it. An
+        // ignored idempotency key is reported even in an object with other uses, because a repeated call would store duplicates.
         const right = meant.find((option) => accepted.has(option));
         if (right) {
             if (given[right] === undefined)

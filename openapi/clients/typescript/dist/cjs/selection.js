@@ -3,6 +3,8 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.searchQuery = searchQuery;
 exports.copyWhere = copyWhere;
 // Turns the options `where` and `contains`, which select the records of a read, into query parameters.
+//
+// A "place" is the part of a record that a condition looks at: its key, a header, or a field of its JSON value.
 const errors_js_1 = require("./errors.js");
 const slips_js_1 = require("./slips.js");
 /** Returns the query parameters of the conditions that are given, each with & in front. */

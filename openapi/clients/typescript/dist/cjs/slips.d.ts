@@ -4,11 +4,13 @@
  */
 export declare function warnOnce(message: string): void;
 /**
- * Returns a name as the server gets it. The client keeps its state by name, so it would otherwise number the records for 17 and
- * for "17" separately, and the server would mistake one for a retry of the other.
+ * Converts the name of a topic or another resource to the string that the server gets. `kind` says what is named, for the warning.
+ *
+ * The client keeps its state by name. Without this conversion, it would keep separate sequence numbers for the topics 17 and "17",
+ * and the server would mistake a record of one for a retry of the other.
  */
 export declare function nameOf(kind: string, name: unknown): string;
-/** Returns an option's number, or `fallback` if it has none. With NaN, a worker could wait forever. */
+/** Returns an option as a number, or `fallback` if it is missing or is not a number. With NaN, a worker could wait forever. */
 export declare function numberOption(option: string, given: unknown, fallback: number): number;
 /** Warns of a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
 export declare function warnOfNonText(option: string, given: unknown): void;

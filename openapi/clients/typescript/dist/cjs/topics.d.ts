@@ -18,16 +18,21 @@ export declare class Topics {
     #private;
     constructor(server: Server);
     /**
-     * Returns a topic's metadata, or for a missing topic what its first append will create. Concurrent callers share one request,
-     * which keeps them in order. A caller with a signal makes its own request, so that it can stop while the server is down.
+     * Returns a topic's metadata, or for a missing topic what its first append will create. Concurrent callers share one request, so
+     * they continue in the order of their calls. A caller with a signal makes its own request, so that it can stop while the server
+     * is down.
      */
     get(topic: string, { signal, deadline }?: LookupOptions): Promise<TopicMetadata>;
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic: string): TopicMetadata | undefined;
-    /** Tells whether the server has described the topic. */
+    /**
+     * Tells whether the cache shows that the topic exists. It makes no request, so false may also mean that the topic is not cached.
+     */
     exists(topic: string): boolean;
     /** Makes the next call of `get` ask the server again. Calls that are already waiting get their response first. */
     forget(topic: string): Promise<void>;
-    /** Makes the next call of `get` ask again, if the server lacks the topic, or one of its known partitions. */
+    /**
+     * Makes the next call of `get` ask the server again, if a write's error shows that the topic or a cached partition is missing.
+     */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;
 }

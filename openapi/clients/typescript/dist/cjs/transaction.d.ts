@@ -43,6 +43,7 @@ export declare function collect(fill: (tx: Transaction) => unknown, subject: str
 interface TransactOptions {
     deadline: number;
     idempotencyKey?: string | undefined;
+    /** The consumer positions that a worker commits atomically with the records. */
     commits?: Schemas["TransactionCommit"][];
     signal?: AbortSignal;
 }
@@ -53,14 +54,14 @@ export declare class Writer {
     append(record: Outgoing, idempotencyKey: string | undefined): Promise<Ack>;
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**
-     * Stores records, together with a consumer's commits.
+     * Stores records atomically, together with a consumer's commits.
      *
-     * A record without a record key goes to the partition that its `home` selects, which keeps the results of one input partition
-     * in order. Without a `home`, the idempotency key selects the partition, so that a repeat by another process is the same
-     * request.
+     * A record without a partition or a record key goes to the partition that its `home` selects. A worker sets `home` to the
+     * partition of the input record, which keeps the results of one input partition in order. Without a `home`, the idempotency key
+     * selects the partition, so that a repeat by another process is the same request.
      */
     transact(records: Outgoing[], { deadline, idempotencyKey, commits, signal }: TransactOptions): Promise<Ack[]>;
 }
-/** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
+/** Returns an idempotency key as UTF-8, or its digest if it is too long or cannot be in a header. The default is a random key. */
 export declare function sendableKey(key?: string): Promise<Uint8Array>;
 export {};

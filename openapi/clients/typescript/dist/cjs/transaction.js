@@ -4,6 +4,12 @@ exports.Writer = void 0;
 exports.collect = collect;
 exports.sendableKey = sendableKey;
 // Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
+//
+// Unlike `send`, they are not batched in the background. The server recognises their retries by idempotency keys, and the client
+// makes up a random key if the program gives none. The exception is an `append` without a key to a gateway, which is a server that
+// stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
+//
+// In a request's options, `member` names a JSON field that a valid response must have.
 const errors_js_1 = require("./errors.js");
 const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
@@ -55,7 +61,8 @@ class Writer {
         const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
         try {
-            // Only a gateway needs the id pool. A single server needs just a few bytes to remember a random key.
+            // Only a gateway needs the id pool, because Kafka keeps each idempotency key in memory for days. A server with its own disk
+            // needs just a few bytes to remember a random key.
             let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
             response ??= await this.#server.call("POST", url, {
                 member: "baseOffset",
@@ -97,11 +104,11 @@ class Writer {
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
     }
     /**
-     * Stores records, together with a consumer's commits.
+     * Stores records atomically, together with a consumer's commits.
      *
-     * A record without a record key goes to the partition that its `home` selects, which keeps the results of one input partition
-     * in order. Without a `home`, the idempotency key selects the partition, so that a repeat by another process is the same
-     * request.
+     * A record without a partition or a record key goes to the partition that its `home` selects. A worker sets `home` to the
+     * partition of the input record, which keeps the results of one input partition in order. Without a `home`, the idempotency key
+     * selects the partition, so that a repeat by another process is the same request.
      */
     async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
         const [first] = records;
@@ -109,7 +116,8 @@ class Writer {
             return [];
         const key = await sendableKey(idempotencyKey);
         const home = (0, record_js_1.partitionOf)(key, 2 ** 31);
-        const batches = new Map(); // by their topic and partition as JSON
+        // Group the records by topic and partition. `indexes` has the position in `records` of each of a batch's records.
+        const batches = new Map();
         for (const [i, record] of records.entries()) {
             const { partitions } = await this.#topics.get(record.topic, { signal });
             const partition = (0, record_js_1.route)(record, partitions, () => record.home ?? home);
@@ -131,6 +139,7 @@ class Writer {
                 this.#topics.noteFailedWrite(topic, partition, error);
             throw error;
         });
+        // The response has one entry for each batch. Turn those into one acknowledgement for each record, in the caller's order.
         const acks = [];
         for (const [b, { partition, baseOffset }] of stored.entries()) {
             for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
@@ -142,7 +151,7 @@ class Writer {
 }
 exports.Writer = Writer;
 const maxKeyBytes = 255;
-/** Returns an idempotency key as it is, or as a digest if it is too long or cannot be in a header. */
+/** Returns an idempotency key as UTF-8, or its digest if it is too long or cannot be in a header. The default is a random key. */
 async function sendableKey(key = (0, json_js_1.randomName)()) {
     if (typeof key !== "string")
         throw (0, errors_js_1.invalid)(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
@@ -163,7 +172,10 @@ function utf8(char) {
         return [0xe0 | (code >> 12), 0x80 | ((code >> 6) & 0x3f), 0x80 | (code & 0x3f)];
     return [...new TextEncoder().encode(char)];
 }
-/** Returns the selector of each part of the values' idempotency keys. Without any, the server would store every retry. */
+/**
+ * Converts the option `idempotencyKeyFrom` to the values of its query parameter. The prefix "each:" asks for a key for each value
+ * in the request. An empty list is refused, because the values would have no keys, and the server would store every retry.
+ */
 function keySelectors(fields) {
     const parts = [fields].flat();
     if (parts.length === 0 || parts.some((part) => typeof part !== "string")) {

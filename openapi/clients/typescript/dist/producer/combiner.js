@@ -6,15 +6,23 @@
 //
 // A request contains the batches that became ready in one iteration of the event loop, so no batch waits for another partition's
 // response.
+//
+// A batch's first attempt ends with an `Attempt`, which has either the response in `answer`, or an `error`. In a request's options,
+// `member` names a JSON field that a valid response must have.
 import { isRefusal, OncelogError } from "../errors.js";
 import { blamesARecord } from "../server.js";
 import { AppendsRoute } from "./combiner_route.js";
 import { gather, handlePendingEvents } from "./gather.js";
-/** Combining starts at this many busy partitions. Fewer would gain little from one request, and would still share its failures. */
+/**
+ * Combining starts when this many partitions have a small batch waiting or in flight. With fewer, a shared request would save
+ * little, and its failure would still affect all of them.
+ */
 const minBusyPartitions = 8;
 /** A larger batch is worth a request of its own. */
 const maxBatchChars = 16 << 10;
-/** Up to this size, the upload limiter does not queue a body behind large ones. */
+/**
+ * The size limit of a combined request. Up to this size, the upload limiter (uplink.ts) does not queue a body behind large ones.
+ */
 const maxBodyBytes = 64 << 10;
 /** The server's limit on the batches in one request. */
 const maxItems = 256;
@@ -31,7 +39,10 @@ export class Combiner {
         this.#server = server;
         this.#route = new AppendsRoute(server, () => this.#busyPartitions === 0);
     }
-    /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
+    /**
+     * Sends a batch once, alone or in a combined request. Set `mayCombine` only if the batch has never been sent, and its partition
+     * has nothing else in flight.
+     */
     attempt(batch, mayCombine) {
         // If the partition's previous batch is still waiting here, it is sent first. Otherwise the two would arrive out of order.
         const predecessor = this.#gathered.get(batch.url);
@@ -77,6 +88,8 @@ export class Combiner {
                 items[index]?.complete({ answer });
             return;
         }
+        // The request has failed, or its response does not match it. With "partial-acks", an error lists the batches that were stored
+        // nevertheless. The others are resent alone at once, or fail with the error if their senders should back off first.
         const { error, retryAfterMs } = "error" in result ? result : { error: undefined, retryAfterMs: 0 };
         this.#route.noteFailure(error);
         for (const [index, { batch, complete }] of items.entries()) {
@@ -89,7 +102,10 @@ export class Combiner {
             complete(needsBackoff(error) ? { error: copyWithOutcome(error, outcome), retryAfterMs } : this.#resendAlone(batch, outcome));
         }
     }
-    /** Sends a batch again on its own, because the failure of a combined request may concern only another batch, or the route. */
+    /**
+     * Sends a batch again on its own, because the failure of a combined request may concern only another batch, or the route.
+     * `combinedOutcome` says whether the combined request may have stored the batch.
+     */
     async #resendAlone(batch, combinedOutcome) {
         const result = await this.#sendAlone(batch);
         // This refusal says nothing about the combined request, which may have stored the batch. If the outcome stayed "not-applied",

@@ -10,6 +10,7 @@ const gatherTicks = 16;
  * fake timers.
  */
 export async function gather(size, enough) {
+    // `quiet` counts the microtasks since the last addition. Each `await undefined` waits for one.
     for (let quiet = 0; quiet < gatherTicks && size() < enough;) {
         const before = size();
         await undefined;

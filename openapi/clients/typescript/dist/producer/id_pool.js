@@ -1,4 +1,5 @@
-// The producer ids under which `append` stores a record in Kafka if the program gives no idempotency key.
+// The producer ids under which `append` stores a record if the program gives no idempotency key, and the server stores its records
+// in Kafka. A "call" is one call of `append`.
 //
 // A random key would make retries safe too, but Kafka's brokers keep each key in memory for days. So a call reserves an id from a
 // small pool, and sends its record with the id's next epoch and sequence 0. The record thus depends on no earlier call. If the
@@ -18,7 +19,7 @@ const maxWaitMs = 1_000;
 const maxWaitFraction = 0.9;
 /** Kafka stores an epoch in 16 bits. */
 const maxEpoch = 32_766;
-/** How long the client waits before it asks for an id again. */
+/** How long the client waits before it asks for an id again, after the server has refused one, and after any other failure. */
 const pauseAfterRefusalMs = 60_000;
 const pauseAfterFailureMs = 1_000;
 /**
@@ -30,11 +31,13 @@ function isBriefThrottling(attempt) {
 }
 export class IdPool {
     #server;
+    /** The source of the producer id that `send` uses. That id is separate from the pool's. */
     #sendIds;
     #ids = new Set();
     /** The queues by the URL of their partition. A queue exists only while calls wait in it. */
     #waiting = new Map();
     #restores = new RestoreDetector();
+    /** How many ids the pool may have at the moment. It is between `usualMaxIds` and `maxIds`. */
     #sizeLimit = usualMaxIds;
     #isGrowing = false;
     #growthPausedUntil = 0;
@@ -50,9 +53,12 @@ export class IdPool {
      * an idempotency key.
      */
     async append(url, record, deadline, fence) {
+        // If the program was restored from a snapshot, another process from that snapshot may be using the same ids.
         if (this.#restores.check())
             this.#ids.clear();
-        this.#sendIds.checkForRestore(); // or a program that only appends would look idle, and lose the id for `send`
+        // `#sendIds` treats a long time without a check as a possible restore, and discards its id. Without this check, that would
+        // happen in a busy program that only appends for a while.
+        this.#sendIds.checkForRestore();
         const reserved = this.#reserve(url) ?? (await this.#waitForId(url, deadline));
         if (!reserved)
             return undefined;
@@ -76,7 +82,7 @@ export class IdPool {
             void this.#grow();
         }
     }
-    /** Takes an id that no other call is using in the partition, if there is one. */
+    /** Takes an id that no other call is using in the partition, if there is one. An id leaves the pool with its last epoch. */
     #reserve(url) {
         const id = [...this.#ids].find(({ busyIn }) => !busyIn.has(url));
         if (!id)
@@ -86,6 +92,7 @@ export class IdPool {
             this.#ids.delete(id);
         return { id, epoch: id.nextEpoch++ };
     }
+    /** Waits until an id is free in the partition. Resolves to undefined if the call should use a random key instead. */
     #waitForId(url, deadline) {
         const began = performance.now();
         const latestEnd = Math.min(began + maxWaitFraction * (deadline - began), deadline - maxWaitMs);
@@ -124,6 +131,9 @@ export class IdPool {
             waiter(reserved);
         }
     }
+    /**
+     * Notes a successful append. If the partition's oldest waiting call has waited long even so, the pool may grow by one more id.
+     */
     #noteSuccess(url) {
         const queue = this.#waiting.get(url);
         if (!queue)

@@ -1,6 +1,12 @@
-/** The producer ids that have had their warning. The request that claimed an id stands for it, because all its senders share that. */
+/**
+ * The producer ids for which a loss has been reported. Each partition sender has its own `ProducerId` object, so an id is
+ * represented by the request that has returned it, which they all share.
+ */
 const reportedClaims = new WeakSet();
-/** Returns how many of a producer's records the partition has in an epoch, or undefined if the refusal does not tell. */
+/**
+ * Returns how many of a producer's records in `epoch` the partition still has, according to the error with which the server has
+ * refused a batch. Returns undefined if the error does not tell. `inKafka` is true if the server stores its records in Kafka.
+ */
 export function countKeptRecords({ code, problem }, epoch, inKafka) {
     switch (code) {
         case "unknown-producer-id":

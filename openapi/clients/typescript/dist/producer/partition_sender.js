@@ -5,6 +5,12 @@
 // - Only the oldest batch is ever resent. After a failure, no new batch is sent until the failed ones have completed.
 // - A batch that was sent gets new sequence numbers only if it cannot be stored under its old ones, because an earlier batch will
 //   never be stored.
+//
+// When a batch fails permanently, a producer without a name continues at sequence 0, under a new epoch or a new producer id. To
+// "renumber" a batch is to send it again in that new sequence. A named producer has only one sequence, so its sender stops instead.
+//
+// `server.attempt` sends a request once, and `server.call` retries it until its deadline. In a request's options, `member` names a
+// JSON field that a valid response must have.
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { path, pause, retryDelayMs } from "../server.js";
 import { gather } from "./gather.js";
@@ -18,13 +24,17 @@ const maxEpoch = 32_766;
 export class PartitionSender {
     topic;
     partition;
-    /** The position after the last stored batch. It is undefined until the first batch is sent. */
+    /** The next sequence number and the last offset, as of the last stored batch. It is undefined until the first batch is sent. */
     position;
     /** The send loop, while it runs. It ends when all records are stored or have failed. */
     running;
     #context;
+    /** True if the server stores its records in Kafka. */
     #inKafka;
-    /** The size limit for a batch. It is so low that only a batch of a single record can be too large for the topic. */
+    /**
+     * The size limit for a batch, in characters of JSON. It is so low that a batch within it never exceeds the topic's limit in
+     * bytes. A record that is larger than this gets a batch of its own.
+     */
     #maxChars;
     /** The records that are not in a batch yet. `#waitingChars` is the length of their JSON. */
     #waiting = [];
@@ -164,9 +174,9 @@ export class PartitionSender {
         }
     }
     /**
-     * Returns the deadline for requesting a producer id. Records can use up their time without an outage, behind other batches or
-     * while the program is paused. The request then gets a new deadline, or one lost response would fail them all. That happens
-     * only once in an outage.
+     * Returns the deadline for requesting a producer id. Normally that is the deadline of the records. But records can use up their
+     * time without an outage, behind other batches or while the program is paused. The request then gets a new deadline, or one lost
+     * response would fail them all. After such a request has failed, the next ones get no extra time until a batch is stored.
      */
     #deadlineForId() {
         const mayHaveWaited = this.#nextSeq > 0 || this.#deadline < performance.now();
@@ -191,6 +201,7 @@ export class PartitionSender {
             this.#context.buffer.resolve(pending, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
         });
     }
+    /** Fails the records of a batch. If this is the error that has stopped a named producer, it also reports the stop. */
     #reject({ records }, error) {
         const { ids, topics, explain, onStopped } = this.#context;
         const explained = explain(this, error);
@@ -229,7 +240,10 @@ export class PartitionSender {
         const half = records.length >> 1;
         this.#inflight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
     }
-    /** Warns if a refusal of the oldest batch shows fewer records than were acknowledged. A named producer fails instead. */
+    /**
+     * Warns if a refusal of the oldest batch shows that the server has fewer records than it has acknowledged. A named producer needs
+     * no warning, because it fails with that refusal.
+     */
     #warnOfLoss(refusal) {
         if (!this.#producerId || this.#context.ids.name !== undefined)
             return;
@@ -282,6 +296,7 @@ export class PartitionSender {
      * not be enough: the sender can get an id that another sender has requested, and a rollback may have lost that one too.
      */
     async #waitToRenumber() {
+        // The first new id is tried at once.
         const earlier = this.#renumberings++;
         if (earlier === 0)
             return true;
@@ -307,10 +322,13 @@ export class PartitionSender {
     }
     /**
      * Waits for the responses to the batches behind the oldest, which has failed with `error`. If one of them may be stored, new
-     * sequence numbers could store it twice. In that case, all of them are removed from `#inflight` and returned.
+     * sequence numbers could store it twice. In that case, all of them count as "undecided": they are removed from `#inflight` and
+     * returned, so that they are never sent again. Otherwise the result is empty.
      */
     async #removeUndecidedBatches(error) {
         const behind = await Promise.all(this.#inflight.slice(1).map(async (batch) => ({ batch, attempt: await batch.firstAttempt?.attempt })));
+        // A later batch may be stored if it was acknowledged, or if the oldest may be stored. It may also be stored if its own outcome
+        // is unknown and a copy of the program uses the same id, because the copy's records can have filled the gap before it.
         const mayBeStored = (attempt) => "answer" in attempt || !isRefusal(error) || (hasAnyCode(error, collisionCodes) && !isRefusal(attempt.error));
         if (!behind.some(({ attempt }) => attempt && mayBeStored(attempt)))
             return [];
@@ -346,7 +364,9 @@ export class PartitionSender {
         return path("topics", this.topic, "partitions", this.partition, "batches");
     }
 }
+/** Tells whether a batch was refused, and certainly not stored, because of its producer id, epoch or sequence numbers. */
 const blamesSequence = (error) => isRefusal(error) && hasAnyCode(error, newIdCodes);
+/** Tells whether a batch was refused, and certainly not stored, because it is too large or has a malformed record. */
 const isBadContent = (error) => isRefusal(error) && blamesContent(error) && !blamesSequence(error);
 function topicClosedError(topic) {
     return new OncelogError({ code: "topic-closed", detail: `the topic ${topic} is closed`, outcome: "not-applied", retryable: false }, 409);

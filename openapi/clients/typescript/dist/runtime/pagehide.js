@@ -9,7 +9,10 @@ import { onAbort } from "./abort.js";
  */
 const hideEvents = ["pagehide", "freeze"];
 const showEvents = ["pageshow", "resume"];
-/** A frozen page runs no timers. If one fires, the page is running, even though no event has said so. */
+/**
+ * How long to wait for an event that says that the page is back. A frozen page runs no timers, so if this timeout fires, the page
+ * is running, even though no event has said so.
+ */
 const maxHiddenMs = 5_000;
 export const isInPage = () => "document" in globalThis && typeof globalThis.addEventListener === "function";
 /** Runs a poll with a signal that is also aborted if the page is hidden. In that case, it returns only once the page is back. */

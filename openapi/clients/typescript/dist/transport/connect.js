@@ -1,10 +1,14 @@
-// Parses the server's address and the client's credentials.
+// Parses the server's address and the client's credentials. It opens no connection.
+//
+// Both often come from an environment variable or a file, so the quotes and other syntax of a .env file are removed. No error here
+// may show a password or a token.
 /** Returns the URL without its password, so that errors can show it, and the value of the header Authorization. */
 export function connect(address, token = "") {
     const url = locate(address);
     const login = url.username || url.password ? `${url.username}:${url.password}` : "";
     url.username = "";
     url.password = "";
+    // A login in the URL is percent-encoded. Decode it to one character for each byte, as btoa expects.
     const basic = login && `Basic ${btoa(login.replace(/%([0-9a-f]{2})/gi, (_, hex) => String.fromCharCode(parseInt(hex, 16))))}`;
     const bearer = readToken(token ?? "");
     return { base: url.href.replace(/\/$/, ""), authorization: bearer ? `Bearer ${bearer}` : basic };
@@ -19,6 +23,8 @@ function locate(address) {
     const bare = typeof address === "string" ? unquote(address).replace(/[\t\r\n]/g, "") : "";
     const page = globalThis.location?.href;
     const hasScheme = /^[a-z][\w+.-]*:\/\//i.test(bare);
+    // In a page, an address is relative unless it plainly begins with a host. Elsewhere, it is relative only if it begins with a
+    // slash, a backslash or a dot, and is not of the form //host.
     const relative = !hasScheme && bare !== "" && (page ? !plainlyHost.test(bare) : /^(?!\/\/[^/\\])[/\\.]/.test(bare));
     if (relative && !page)
         throw new TypeError('the server\'s URL is only a path; outside a page it needs a host, as in "http://127.0.0.1:8080"');
@@ -49,6 +55,7 @@ export function readToken(token) {
 }
 /** Matches a line of a .env file, or its value alone, that has a JWT or a token that the server has issued. */
 const envLine = /^(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*(oncelog_[\w-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+)\s*\1(?:\s+#.*)?$/;
+/** Matches a token that still begins with the syntax of a .env file: a quote, a # or NAME=. */
 const looksCopied = /^(["'#]|[A-Z_][A-Z0-9_]*=[^=])/;
 /** Returns a token without the comments, name and quotes that it has in a .env file. Other text stays as it is. */
 function unwrap(text) {

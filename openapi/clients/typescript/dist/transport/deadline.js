@@ -1,4 +1,5 @@
 // The deadlines of requests, including those that several callers wait for.
+/** Tells whether a request that has failed with `error` should end, instead of being retried at the time `retryAt`. */
 export const givesUp = (deadline, retryAt, error) => typeof deadline === "function" ? deadline(retryAt, error) : retryAt > deadline;
 /**
  * A request that is retried for as long as any caller waits, while each caller fails at its own deadline. With a single
@@ -27,6 +28,10 @@ export class SharedRequest {
             settle(waiter);
         this.#waiters.clear();
     }
+    /**
+     * Rejects the callers that cannot wait for a retry at `retryAt`. If none can wait, it returns true instead, which ends the
+     * request.
+     */
     #failOverdue(retryAt, error) {
         const overdue = [...this.#waiters].filter(({ deadline }) => givesUp(deadline, retryAt, error));
         // If all callers are overdue, they fail with `result`. If they failed earlier, their next calls could join a request that is

@@ -1,10 +1,15 @@
 // Makes one HTTP request with the fetch of any runtime, and classifies its failure.
+//
+// Retries are left to server.ts, which calls `exchange` for each attempt, and passes what that throws to `unanswered`.
 import { OncelogError } from "../errors.js";
 import { onAbort, reasonOf } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 /** A request times out if the server sends nothing for this long. */
 export const silenceMs = 30_000;
-/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. */
+/**
+ * Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch
+ * function. `extraMs` extends the timeout for the start of the response, for a long poll or a large upload.
+ */
 export async function exchange(send, url, init, { extraMs, signal }) {
     const controller = new AbortController();
     const unlisten = onAbort(signal, () => controller.abort(reasonOf(signal)));
@@ -74,7 +79,10 @@ const permanentFailures = [
 const connectionFailures = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export const isFromNextJs = (error) => typeof Object(error).digest === "string";
-/** Returns the error for a request to the server at `base` that has failed with `error`. */
+/**
+ * Converts what fetch has thrown into an "unreachable" error for the server at the URL `base`. The result says whether a retry can
+ * help, and whether the request may have reached the server.
+ */
 export function unanswered(base, error) {
     const thrown = Object(error);
     if (isFromNextJs(error))
@@ -82,6 +90,8 @@ export function unanswered(base, error) {
     const { cause } = thrown;
     // Some runtimes quote the URL, whose query may have a text that was searched for.
     const reason = String(cause?.message?.trim() || cause?.code || thrown.message || error).replace(/(:\/\/[^\s?]*)\?[^\s)]*/g, "$1");
+    // Runtimes describe the cause in different fields, so the patterns search all of them. URLs are left out, because a name in one
+    // could match by chance.
     const signs = `${thrown.name} ${thrown.code} ${cause?.code} ${reason.replace(/\w+:\/\/\S*/g, "")}`;
     const retryable = !permanentFailures.some((pattern) => pattern.test(signs));
     const outcome = !retryable || connectionFailures.test(signs) ? "not-applied" : "unknown";

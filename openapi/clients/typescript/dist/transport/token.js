@@ -29,7 +29,7 @@ export class TokenSource {
         }
     }
     #tokenIn(result) {
-        // Reuse the last result, so that readToken warns of an odd token only once.
+        // If the function has returned the same text again, reuse its token, so that readToken warns of an odd token only once.
         if (typeof result === "string" && result === this.#last?.result)
             return this.#last.token;
         const given = result ?? "";

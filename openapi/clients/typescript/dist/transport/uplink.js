@@ -1,8 +1,11 @@
 // Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 //
-// An upload waits while its budget is full, and its timeout begins only afterwards. Uploads that succeed promptly raise a budget
-// that is in use, and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the test cases that
-// all clients pass.
+// A "budget" is a limit on the bytes in flight. An upload waits while its budget is full, and its timeout begins only afterwards.
+// As in TCP's slow start, uploads that succeed promptly raise a budget that is in use, and a timeout resets it. Small bodies, large
+// bodies and the retries of uploads that timed out have separate budgets, so that uploads which never get a response do not hold up
+// the rest.
+//
+// The Go package producer/internal/uplink explains the rule, and has the test cases that all clients pass.
 import { onAbort } from "../runtime/abort.js";
 import { silenceMs } from "./exchange.js";
 /** A budget's initial size. A link of 20 kB/s carries this much within the timeout. */
@@ -20,7 +23,7 @@ class Budget {
     initial;
     limit;
     inFlight = 0;
-    /** The total size of the uploads that have succeeded promptly. */
+    /** The total size of the uploads that have succeeded promptly, which means within a sixth of the request timeout. */
     promptBytes = 0;
     lastSuccess = -Infinity;
     /** The uploads that wait, oldest first, each with the function that wakes it. */
@@ -29,6 +32,7 @@ class Budget {
         this.initial = initial;
         this.limit = initial;
     }
+    /** Starts the waiting uploads in order, until one does not fit. An upload for which `isOverdue` is true starts even so. */
     admitWaiting(isOverdue) {
         for (const upload of this.waiting.keys()) {
             if (this.inFlight > 0 && this.inFlight + upload.bytes > this.limit && !isOverdue?.(upload))
@@ -36,6 +40,7 @@ class Budget {
             this.admit(upload);
         }
     }
+    /** Starts a waiting upload, whether or not it fits. It does nothing if the upload has already started. */
     admit(upload) {
         this.waiting.get(upload)?.();
         if (this.waiting.delete(upload))
@@ -43,9 +48,11 @@ class Budget {
     }
 }
 export class Uplink {
+    /** The client's option of that name: how long requests are retried, in milliseconds. */
     #giveUpAfter;
     #small = new Budget(initialBytes);
     #large = new Budget(initialBytes);
+    /** This budget starts at 0, so that uploads which have timed out are at first retried one at a time. */
     #retries = new Budget(0);
     /** The uploads that have timed out, by path and size, so that their retries can be recognised. */
     #timedOut = new Set();
@@ -74,6 +81,7 @@ export class Uplink {
             const response = await send();
             budget.lastSuccess = performance.now();
             this.#timedOut.delete(key);
+            // A prompt success allows at most four times as much data in flight, which would still take only two thirds of the timeout.
             if (performance.now() - started < silenceMs / 6) {
                 budget.promptBytes += bytes;
                 budget.limit = Math.max(budget.limit, Math.min(budget.limit + 2 * bytes, maxGrowthFactor * budget.inFlight));
@@ -81,13 +89,16 @@ export class Uplink {
             return response;
         }
         catch (error) {
+            // Any failure after half of the timeout counts as a timeout, because a proxy may give up before the client does. But if as
+            // many bytes have succeeded promptly in the meantime, the link was not the cause, and the budget stays as it is.
             if (performance.now() - started >= silenceMs / 2 && budget.promptBytes - promptBytesAtStart < bytes) {
                 if (this.#timedOut.size >= maxTimedOut)
                     this.#timedOut.clear();
                 this.#timedOut.add(key);
                 budget.limit = budget.initial;
             }
-            // If the link is dead, the uploads must not run into their timeouts one after the other, long after `giveUpAfter`.
+            // Start every upload that has waited for `giveUpAfter` without any success in its budget. If the link is dead, they would
+            // otherwise run into their timeouts one after the other, long after they should have failed.
             budget.admitWaiting(({ queuedAt }) => performance.now() - Math.max(queuedAt, budget.lastSuccess) >= this.#giveUpAfter);
             throw error;
         }

@@ -1,4 +1,5 @@
-// Builds dead letters. A worker stores one in the dead-letter topic when it gives up on a record.
+// Builds dead letters. A dead letter is a copy of a record on which the handler has failed too often. The worker stores it in the
+// dead-letter topic, and moves on. failures.ts decides when that happens.
 import { hasCode } from "../errors.js";
 import { encode, fromBase64, jsonType } from "../record.js";
 import { path } from "../server.js";
@@ -43,6 +44,10 @@ export function deadLetterVariants(topic, record, origin, consumer, error) {
         encode(topic, new Uint8Array(), { headers: { ...short, "oncelog-error": reasonOf(error, 100) } }),
     ];
 }
+/**
+ * Returns an error as a short text. Lone surrogates, which the cut can leave behind and UTF-8 cannot encode, become question
+ * marks.
+ */
 export function reasonOf(error, maxLength) {
     try {
         return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");

@@ -7,11 +7,13 @@ const maxDelayMs = 60_000;
 const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${offset}`;
 /**
  * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
- * record's dead letter.
+ * record's dead letter: a full copy, and smaller ones in case the server refuses that.
  *
- * If the handler's producer is fenced or has stopped, every healthy record would fail too and become a dead letter, so this stops
- * the workers instead. It first allows one retry, because the handler may create a new producer for each call. A handler that
- * returns a generator stops the workers at once.
+ * Two kinds of error stop the workers instead:
+ *
+ * - The handler appends with a producer that is fenced or has stopped. Every healthy record would then fail too, and become a
+ *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
+ * - The handler has returned a generator, whose body has not run. This stops the workers at once.
  */
 export function countFailure(job, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
@@ -41,7 +43,9 @@ export function logStoredDeadLetter(job, { partition, record, attempt, error }) 
     const [origin, reason] = [originOf(job, partition, record), reasonOf(error, 1000)];
     console.warn(`${origin}: the record has become a dead letter in the topic ${job.options.deadLetterTopic} after attempt ${attempt}: ${reason}`);
 }
-/** Calls `store` with each variant of a dead letter in order, until the server does not refuse one for its content. */
+/**
+ * Calls `store` with the first variant of a dead letter. If the server refuses that as malformed or too large, it tries the next.
+ */
 export async function storeFirstAcceptedVariant(variants, store) {
     try {
         return await store(variants.slice(0, 1));

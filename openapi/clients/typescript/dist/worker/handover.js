@@ -1,5 +1,6 @@
 /** How long a worker handles a busy partition before it may release it. */
 const timeSliceMs = 10_000;
+/** A drain is allowed at least this much time, however fast the handler is. */
 const shortestDrainMs = 1_000;
 /** How many recent calls are used for the median duration of a call. */
 const sampleSize = 32;
@@ -15,7 +16,10 @@ export class Handover {
     noteCall(ms) {
         this.#durations[this.#calls++ % sampleSize] = ms;
     }
-    /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
+    /**
+     * Begins to drain a partition whose time slice has ended, or cancels a drain. `held` lists the worker's partitions. `canSpare`
+     * says that the others have enough waiting records to keep the worker busy, and ends the time slice early.
+     */
     review(partition, held, canSpare) {
         const slice = this.#slices.get(partition);
         const now = performance.now();
@@ -42,8 +46,12 @@ export class Handover {
         partition.drain(true);
     }
     /**
-     * Tells whether a partition may be drained. It must have no slow call and no failing record, whose attempts the next worker
-     * would count from 1 again. Nor may it be reading past a long run of one key, which the next worker would have to read again.
+     * Tells whether a partition may be drained. It must be active, and none of these may apply:
+     *
+     * - A call has already been running for longer than a drain may take.
+     * - A record is failing. The next worker would count its attempts from 1 again.
+     * - The partition is reading past many records with the same key, to find one that can start. The next worker would have to
+     *   read them all again.
      */
     #mayDrain(partition) {
         const slowSince = performance.now() - this.#drainMs();

@@ -1,13 +1,21 @@
-// The member names under which a worker claims, and the release of the leases that it no longer wants.
+// Chooses the member names under which a worker claims partitions, and releases the leases that it no longer wants. `Claims`
+// (claim.ts) uses it, and sends the requests.
 //
-// A claim ends all earlier leases of its member, so a name is used again only when the worker has finished with all of them. A
-// single lease is released by its generation. A whole name is released if it may have leases that the worker does not know of, or
-// if the server cannot release by generation.
+// The server knows each lease by its "member", the name in the claim that got it, and by its "generation", a number that the
+// server assigns. A claim ends all earlier leases of its member. So a worker has several names, such as "worker.0" and
+// "worker.1", and uses one again only when it has finished with all of that name's leases.
+//
+// There are two ways to release. A single lease is released by listing its generation in a claim's field `release`. All leases of
+// a name are released by any claim under that name. The worker does the latter if the name may have leases that it does not know
+// of, or if the server cannot release by generation.
 import { OncelogError } from "../errors.js";
 const maxReleasesPerRequest = 1_024;
 const retryDelayMs = 1_000;
 export const generationsOf = (leases) => leases.map(({ generation }) => generation);
-/** Tells whether a request has reached a server before oncelog 0.15, as it can after a downgrade or among mixed gateways. */
+/**
+ * Tells whether the server has refused a claim's field `release`, as servers before oncelog 0.15 do. A worker can meet one after
+ * a downgrade, or among gateways of different versions.
+ */
 export const refusesReleaseField = (error) => error instanceof OncelogError &&
     (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
 export class MemberNames {
@@ -59,7 +67,7 @@ export class MemberNames {
     }
     /**
      * Releases stray leases, which have one of the worker's names but are unknown to it. Otherwise their partitions would wait
-     * until the leases expire.
+     * until the leases expire. `positions` is the server's list of the consumer's partitions, with the holder of each.
      */
     releaseStrays(positions) {
         const known = new Set(generationsOf([...this.#held, ...this.#leasesToRelease]));
@@ -69,11 +77,14 @@ export class MemberNames {
             if (generation === null || known.has(generation) || this.#claiming.has(holder))
                 continue;
             this.releaseName(holder);
+            // A name is released only once it is unused, and a failing record can keep it in use forever. So release the lease by its
+            // generation too.
             if (this.#hasClaimed)
-                this.#leasesToRelease.push({ member: holder, generation }); // a failing record can keep the name in use forever
+                this.#leasesToRelease.push({ member: holder, generation });
         }
-        // Stray leases before the first claim belong to an earlier process, which one of their records may have crashed. The server
-        // splits up such partitions only if they are released by name, and not by a claim for new partitions.
+        // Stray leases before the first claim belong to an earlier process, and one of their records may have crashed it. The server
+        // splits up such partitions among later claims, so that the record cannot block all of them again. It does so only if their
+        // name is released by a request of its own, and not by a claim for new partitions.
         if (!this.#hasClaimed)
             this.#releaseNow();
     }
@@ -103,7 +114,8 @@ export class MemberNames {
         }
         while (this.#leasesToRelease.length > 0) {
             const leases = this.#leasesToRelease.splice(0, maxReleasesPerRequest);
-            // Names with an "r" never claim, so a late copy of this request ends no other lease.
+            // The request also ends all leases of its own member. Names with an "r" never claim partitions, so a delayed copy of this
+            // request cannot end a newer lease.
             this.#startRelease({ member: this.#unusedName("r"), release: generationsOf(leases) }, () => this.#leasesToRelease.push(...leases));
         }
     }

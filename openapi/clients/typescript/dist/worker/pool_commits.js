@@ -1,5 +1,9 @@
 // Sends a concurrent worker's commits from a single loop. Each iteration stores the progress of all its partitions, and the dead
 // letters that are due.
+//
+// Each `PoolPartition` (pool_partition.ts) tells this loop when it has progress. The loop decides when to commit, and `Commits`
+// (commit.ts) sends the requests. A partition's progress comes from its `Window` (window.ts): it is the position, and the ranges
+// of later offsets that are done.
 import { hasCode } from "../errors.js";
 import { Condition } from "./condition.js";
 import { storeFirstAcceptedVariant } from "./failures.js";
@@ -59,7 +63,9 @@ export class PoolCommitter {
         this.commitNow(source);
         return new Promise((resolve) => this.#waiters.push(resolve));
     }
-    /** Stores the dead letter of a record. Returns false if the record is still open. */
+    /**
+     * Stores the dead letter of a record, and marks its offset as done. Returns false if the record must still count as unfinished.
+     */
     storeDeadLetter(source, offset, variants) {
         return new Promise((complete) => {
             const deadLetter = { source, offset, variants, complete };
@@ -129,6 +135,7 @@ export class PoolCommitter {
      * those offsets is done. So no record gets a second dead letter, and after any failure they can safely be tried one by one.
      */
     async #commitDeadLetters({ lease }, deadLetters) {
+        // `transact` returns undefined on success, so `together` is true if one transaction has stored them all.
         const together = deadLetters.length > 1 && !lease.lost && !(await this.#commits.transact([toCommit(lease, deadLetters)]).catch(() => true));
         for (const deadLetter of deadLetters)
             deadLetter.complete(together || (await this.#commitAlone(deadLetter)));
@@ -143,12 +150,14 @@ export class PoolCommitter {
                 return true;
         }
         catch (error) {
-            // If the server has refused to store the partition's done ranges, it has no space for this offset's range either.
+            // `crowded` means that the server has refused the partition's done ranges, so that only its position was committed. It then
+            // has no space for this offset's range either. That does not stop the worker, which retries the record later.
             const crowded = lease.committed?.done.length === 0 && window.progress().done.length > 0;
             if (!(crowded && hasCode(error, "invalid-argument")))
                 throw error;
         }
-        // The dead letter of an erased record is refused as fenced too, so only the consumer's position shows what has happened.
+        // A refusal as fenced usually means that the lease has ended, but the server also refuses the dead letter of an erased record
+        // that way. Only the consumer's position shows what has happened.
         return this.#commits.isDone(lease, deadLetter.offset);
     }
 }

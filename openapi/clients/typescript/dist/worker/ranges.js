@@ -1,4 +1,5 @@
-// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
+// Parses, formats and searches ranges of offsets. A concurrent worker finishes records out of order. So besides the position,
+// which is the first unfinished offset, its commits list the ranges of later offsets that are done.
 /** Parses a text such as "12-40,42". */
 export function parseRanges(text = "") {
     return (text ? text.split(",") : []).map((range) => {
@@ -27,5 +28,8 @@ export function covers(ranges, first, last = first) {
     const range = ranges[search(ranges, ([, end]) => end >= last)];
     return range !== undefined && range[0] <= first;
 }
-/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
+/**
+ * Returns the ranges that are new or have grown since `earlier`. A range that has grown is returned whole, because its new parts
+ * could be several ranges, and their number could exceed the server's limit.
+ */
 export const changedSince = (ranges, earlier = []) => ranges.filter(([first, last]) => !covers(earlier, first, last));

@@ -1,4 +1,7 @@
-// Commits a serial worker's round together with its results. If the server refuses them, this finds the record that is to blame.
+// Commits a serial worker's "round", which is the handler calls that it has made since its last commit (round.ts).
+//
+// In `transform`, the handler returns records, which are its "results". They are stored in one transaction with the commit. If
+// the server refuses that transaction, this file finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal } from "../errors.js";
 import { blamedCommit, finishAll } from "./commit.js";
 import { splitForTransactions } from "./transaction_size.js";
@@ -17,7 +20,10 @@ export async function commitRound(job, commits, round) {
             job.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
     }
 }
-/** Commits several batches together. After a refusal, it leaves out the fenced batches, or else bisects to find the one to blame. */
+/**
+ * Commits several batches together. If the server refuses that because some leases have ended (are fenced), it tries again
+ * without their batches. After any other refusal, it bisects to find the batch to blame.
+ */
 async function commitBatches(job, commits, all) {
     let batches = all;
     for (let refusals = 1; batches.length > 1; refusals++) {

@@ -1,9 +1,13 @@
-// A round consists of the handler calls that a serial worker makes between two commits.
+// Runs one "round" of a serial worker, which is the handler calls that it makes between two commits. The worker's main loop
+// (serial.ts) creates a `Round` each time, and commits the batches that it returns.
+//
+// A batch is a page of records from one partition, together with its "results": the records that the handler of `transform`
+// returns.
 import { decodeCopy } from "../record.js";
 import { busyMs } from "./claim_policy.js";
 /**
- * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
- * served.
+ * A round ends after this time, or when the JSON text of its results is longer than `roundChars`. Its work is then committed, and
+ * other partitions are served.
  */
 export const roundMs = 1_000;
 const roundChars = 256 << 10;
@@ -17,7 +21,9 @@ export class Round {
     #end = performance.now() + roundMs;
     /** The batches of this round. The last one is being handled. */
     #batches = [];
+    /** The number of records that the round has handled successfully. */
     #records = 0;
+    /** The total length of their results, as JSON text. */
     #chars = 0;
     /** When the current call began, or the last one ended. */
     #callBoundary = 0;
@@ -66,7 +72,8 @@ export class Round {
         }
         if (hasRecords)
             this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
-        // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to.
+        // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to. If this page was
+        // finished, the limit doubles. Otherwise it becomes twice the number of records that the round has handled.
         const managed = this.#records === recordsAfterPage ? this.#inbox.limit : Math.max(this.#records, 1);
         this.#inbox.limit = Math.min(maxRecords, 2 * managed);
     }

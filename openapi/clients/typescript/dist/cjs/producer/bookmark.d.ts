@@ -1,4 +1,4 @@
-/** Decides the partition of records that name none. */
+/** The rule that chooses the partition of a record if the program has not given one. */
 export interface Routing {
     /** The number of partitions over which keys are hashed. */
     hashOver: number;

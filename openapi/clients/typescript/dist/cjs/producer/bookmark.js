@@ -1,5 +1,7 @@
 "use strict";
-// The text that a resuming producer has the server store with each batch: a version, the routing and a checksum.
+// Formats and parses a producer's bookmark. That is a short text which a producer with the option `resume` sends with each batch,
+// and which the server stores. The next run (resume.ts) reads it to route keys in the same way, and to check that its input has not
+// changed. It has a version, the routing, and a checksum of the partition's records so far:
 //
 //   json1 hash=4 crc=1a2b3c4d         keys are hashed over 4 partitions
 //   json1 partition=2 crc=1a2b3c4d    all records go to partition 2

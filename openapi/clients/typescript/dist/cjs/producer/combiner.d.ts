@@ -15,7 +15,10 @@ export interface NumberedBatch {
 export declare class Combiner {
     #private;
     constructor(server: Server);
-    /** Sends a batch once. With `mayCombine`, it must be new, and its partition must have nothing else in flight. */
+    /**
+     * Sends a batch once, alone or in a combined request. Set `mayCombine` only if the batch has never been sent, and its partition
+     * has nothing else in flight.
+     */
     attempt(batch: NumberedBatch, mayCombine: boolean): Promise<Attempt<BatchAck>>;
     /** Tells whether the batches that are ready now should share requests. */
     shouldCombine(): boolean;

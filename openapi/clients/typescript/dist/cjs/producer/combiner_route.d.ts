@@ -5,6 +5,7 @@ export declare class AppendsRoute {
     constructor(server: Server, isIdle: () => boolean);
     /** Tells whether batches may take the route now. If a probe is due, it starts one in the background. */
     checkUsable(): boolean;
+    /** Sends an empty list of batches, to find out whether the route reaches the server. */
     probe(): Promise<void>;
     noteSuccess(): void;
     noteFailure(error: unknown): void;

@@ -1,11 +1,12 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.AppendsRoute = void 0;
-// Tracks whether POST /appends can be used at the moment.
+// Tracks whether the `Combiner` can use POST /appends at the moment. After a failure, the route is paused, for twice as long each
+// time, and batches are sent to their partitions' own routes.
 //
-// A proxy may refuse the route although the server offers it. The proxy's response does not prove that nothing was stored, so the
-// batches could no longer get new sequence numbers, which they need after their topic was recreated. Records therefore use the
-// route only after a probe, which is a request without records, has reached the server.
+// A proxy may refuse the route although the server offers it. The proxy's response does not prove that nothing was stored. A batch
+// that may be stored must keep its sequence numbers, so it would fail if it needed new ones, as it does after its topic was
+// recreated. Records therefore use the route only after a probe, which is a request without records, has reached the server.
 const errors_js_1 = require("../errors.js");
 const firstPauseMs = 1_000;
 const maxPauseMs = 300_000;
@@ -34,6 +35,7 @@ class AppendsRoute {
             void this.probe();
         return this.#isReachable;
     }
+    /** Sends an empty list of batches, to find out whether the route reaches the server. */
     async probe() {
         this.#isProbing = true;
         // An unanswered probe must not keep the program running after its last record.

@@ -21,7 +21,7 @@ export declare class PartitionSender {
     #private;
     readonly topic: string;
     readonly partition: number;
-    /** The position after the last stored batch. It is undefined until the first batch is sent. */
+    /** The next sequence number and the last offset, as of the last stored batch. It is undefined until the first batch is sent. */
     position: Place | undefined;
     /** The send loop, while it runs. It ends when all records are stored or have failed. */
     running: Promise<void> | undefined;

@@ -4,7 +4,7 @@ import { SharedRequest } from "../transport/deadline.js";
 export interface Place {
     /** The number of records that it has stored there, in all runs of the program. */
     nextSeq: number;
-    /** The offset of the last of them. */
+    /** The offset of the last of them, or null if there is none or it is unknown. */
     lastOffset: number | null;
 }
 export declare const initialPosition: Place;
@@ -18,7 +18,10 @@ export interface ProducerId {
     epoch: number;
     /** The request that has returned the id. */
     claim: SharedRequest<Claim>;
-    /** How many possible copies of the program had been noted before that request. A later one makes this id unusable. */
+    /**
+     * The value of `ProducerIds`' counter of possible copies when that request began. If the counter has risen since, a copy of the
+     * program may have this id too, so it must not be used.
+     */
     copies: number;
 }
 type PartitionPosition = Place & {
@@ -26,6 +29,7 @@ type PartitionPosition = Place & {
     partition: number;
     epoch: number;
 };
+/** The response to a claim. Only that of a named producer has `partitions`. */
 type Claim = Schemas["ProducerID"] & {
     partitions?: PartitionPosition[];
 };
@@ -46,7 +50,10 @@ export declare class ProducerIds {
     constructor(server: Server, name: string | undefined);
     /** Returns the id for a sender that has none. It requests one from the server if necessary. */
     current(deadline?: number): Promise<ProducerId>;
-    /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
+    /**
+     * Takes an unused id from the `IdPool` for the partition senders, and returns true. Returns false if the producer has a name, or
+     * already has an id or is requesting one.
+     */
     offer(id: Schemas["ProducerID"]): boolean;
     /** Claims the name, unless that has been done, and returns its position in each partition at the time of the claim. */
     claimedPositions(): Promise<PartitionPosition[]>;

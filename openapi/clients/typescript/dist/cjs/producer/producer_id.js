@@ -2,6 +2,12 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ProducerIds = exports.RestoreDetector = exports.newIdCodes = exports.collisionCodes = exports.initialPosition = void 0;
 // The producer ids under which a client sends its batches: how it gets them, and when it must replace them.
+//
+// A "claim" is the request that gets an id. A producer without a name gets a new id from each claim. A named producer always gets
+// the name's id with a new epoch, which fences earlier runs, and learns how far those runs have got in each partition.
+//
+// A "copy" of the program is another process with the same memory, as when a snapshot of a virtual machine is restored twice.
+// Copies have the same producer id, so their sequence numbers collide.
 const server_js_1 = require("../server.js");
 const deadline_js_1 = require("../transport/deadline.js");
 exports.initialPosition = { nextSeq: 0, lastOffset: null };
@@ -35,7 +41,9 @@ class ProducerIds {
     /** The id and epoch that the claim of the name has returned; undefined until then. */
     namedId;
     #server;
+    /** The request for the current id, which may have completed. It is undefined if the next sender must request a new id. */
     #claim;
+    /** How often the client has seen signs of a copy of the program. */
     #copies = 0;
     #restores = new RestoreDetector();
     constructor(server, name) {
@@ -48,7 +56,10 @@ class ProducerIds {
         const { pid, epoch } = await claim.wait(deadline);
         return { pid, epoch, claim, copies };
     }
-    /** Keeps an unused id for the senders, and returns true. Returns false if the producer already has an id or a name. */
+    /**
+     * Takes an unused id from the `IdPool` for the partition senders, and returns true. Returns false if the producer has a name, or
+     * already has an id or is requesting one.
+     */
     offer(id) {
         if (this.#claim || this.name !== undefined)
             return false;
@@ -104,7 +115,8 @@ class ProducerIds {
     #startClaim() {
         if (!this.#claim) {
             const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", (0, server_js_1.path)("producers", this.name)];
-            // With "random-id", a server that starts on an empty disk does not issue ids again that running programs still use.
+            // The preference "random-id" asks for an id that is chosen at random. Otherwise a server that has restarted on an empty disk
+            // could issue an id that a running program still uses.
             const request = { member: "pid", prefer: "random-id" };
             this.#claim = new deadline_js_1.SharedRequest((deadline) => this.#server.call(method, url, { ...request, deadline }));
             this.#claim.result.then(({ pid, epoch }) => {

@@ -15,7 +15,8 @@ export declare class RecordSkipper {
     forgetTopic(topic: string): void;
     /**
      * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
-     * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
+     * undefined. Any other record must not be sent. The result is then an acknowledgement if an earlier run has stored the record, or
+     * else an error.
      */
     accept(record: Outgoing, metadata: TopicMetadata): Ack | OncelogError | undefined;
     /**

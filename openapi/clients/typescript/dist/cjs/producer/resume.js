@@ -6,6 +6,9 @@ exports.RecordSkipper = void 0;
 // In each partition, the first records of the input are skipped, as many as the server has stored under the name. All records go
 // into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with its own at the last
 // skipped record, so nothing is sent to a partition whose input has changed.
+//
+// A "bookmark" is a short text that the server stores for the producer in each partition (bookmark.ts). It also records the
+// "routing", which is the rule that maps keys to partitions, because all runs must send a key to the same partition.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const process_js_1 = require("../runtime/process.js");
@@ -18,12 +21,14 @@ class RecordSkipper {
     #server;
     #ids;
     #name;
+    /** False with `resume: "unchecked"`, which skips records by their count, without comparing checksums. */
     #checked;
     /** The partitions by topic and number. This includes topics that only earlier runs have sent to. */
     #partitions = new Map();
     #topics = new Map();
     #loading;
     #serverHasBookmarks = false;
+    /** The error that has stopped the run, because the input differs from the stored records or cannot be checked against them. */
     #mismatch;
     #hasInput = false;
     #hasWarnedOfUnreached = false;
@@ -50,7 +55,8 @@ class RecordSkipper {
     }
     /**
      * Takes the next record of the input. Call `load` first. For a new record, it sets the partition and the bookmark, and returns
-     * undefined. Any other record must not be sent: it returns an acknowledgement if that is stored already, or else an error.
+     * undefined. Any other record must not be sent. The result is then an acknowledgement if an earlier run has stored the record, or
+     * else an error.
      */
     accept(record, metadata) {
         if (this.#mismatch)
@@ -128,6 +134,7 @@ class RecordSkipper {
         const reached = partitions.filter(({ seen }) => seen > 0);
         const isEmpty = topic === undefined ? !this.#hasInput : reached.length === 0;
         const hasNewRecords = reached.some(({ seen, stored }) => seen > stored);
+        // If the input had nothing new, it repeats the runs that wrote to the partitions it has reached. An epoch identifies a run.
         const repeatedRuns = new Set(hasNewRecords ? [] : reached.map(({ epoch }) => epoch));
         const short = partitions.find(({ seen, stored, epoch }) => seen < stored && (seen > 0 || isEmpty || repeatedRuns.has(epoch)));
         return short && endedEarly(short.seen, this.#describe(short));
@@ -141,6 +148,8 @@ class RecordSkipper {
         console.warn(`the whole input is stored, but it had none of ${this.#describe(first)}${others}; another input may have used the same name`);
     }
     /**
+     * Claims the producer's name, and fetches the record count and the bookmark of each partition.
+     *
      * Each request here gets a new deadline. If a pause of the program had used up the records' deadlines, one lost response would
      * otherwise end the import.
      */
@@ -194,8 +203,9 @@ class RecordSkipper {
         const earlier = [...partitions.values()];
         const routing = this.#chooseRouting(earlier, metadata);
         const uncheckable = this.#checked ? earlier.find(({ whyUncheckable }) => whyUncheckable) : undefined;
-        // A bookmark with the default routing does not prove how earlier keys were routed, because a run that had to assume that
-        // routing writes such a bookmark too.
+        // The default routing sends all keys to partition 0. Records without a bookmark in another partition suggest that an earlier
+        // run has spread its keys instead. A bookmark with the default routing does not rule that out, because a run that had to assume
+        // that routing writes such a bookmark too.
         const isDefault = routing.hashOver === 1 && routing.defaultPartition === 0;
         const unexplained = isDefault ? earlier.find(({ number, stored, bookmark }) => number > 0 && stored > 0 && !bookmark) : undefined;
         const topic = { metadata, routing, partitions, unexplained, uncheckable, hasWarned: false };
@@ -205,10 +215,12 @@ class RecordSkipper {
     /** Routes as earlier runs did. A record that went to another partition now would be stored a second time. */
     #chooseRouting(partitions, metadata) {
         const recorded = partitions.flatMap(({ bookmark }) => bookmark?.routing ?? []);
-        const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver); // if they disagree, hashing wins, as in Go
+        // If the bookmarks disagree, the one that hashes keys over the most partitions wins, as in the Go client.
+        const [widest] = recorded.sort((a, b) => b.hashOver - a.hashOver);
         if (widest)
             return widest;
-        // This client sends all keys to partition 0 without resume, or on a server that cannot record the routing.
+        // No bookmark tells the routing. Any stored records are then assumed to come from a run without `resume`, which sends all keys
+        // to partition 0. Keys also stay there if the server cannot store bookmarks, because the next run could not learn the routing.
         const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
         return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
     }

@@ -13,7 +13,10 @@ const abort_js_1 = require("./abort.js");
  */
 const hideEvents = ["pagehide", "freeze"];
 const showEvents = ["pageshow", "resume"];
-/** A frozen page runs no timers. If one fires, the page is running, even though no event has said so. */
+/**
+ * How long to wait for an event that says that the page is back. A frozen page runs no timers, so if this timeout fires, the page
+ * is running, even though no event has said so.
+ */
 const maxHiddenMs = 5_000;
 const isInPage = () => "document" in globalThis && typeof globalThis.addEventListener === "function";
 exports.isInPage = isInPage;

@@ -1,5 +1,8 @@
 "use strict";
 // Handles Ctrl-C and the program's exit, in runtimes that have a process, such as Node.js.
+//
+// Ctrl-C stops the running workers gracefully. But a SIGINT listener also keeps Node.js from ending the program, and a library must
+// not change that. So if the program has no listener of its own, the signal is raised again after the workers have stopped.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.isProcess = void 0;
 exports.untilInterrupt = untilInterrupt;
@@ -17,7 +20,7 @@ const repeatedSignalMs = 500;
 const graceMs = 1_000;
 /** The functions that stop the running workers. */
 const workers = new Set();
-/** True if only the workers' listener has kept a Ctrl-C from ending the program, and the signal has not been raised again yet. */
+/** True from a Ctrl-C that would have ended the program, had the workers not listened for it, until the signal is raised again. */
 let hasSwallowedInterrupt = false;
 /** Like setTimeout, but it does not keep the program running. */
 function later(ms, action) {
@@ -27,8 +30,8 @@ function onInterrupt() {
     if (!node)
         return;
     hasSwallowedInterrupt = node.listenerCount("SIGINT") === 1;
-    // A program with its own listener may remove that, and raise the signal again in order to exit. That signal must not be
-    // ignored.
+    // Ignore repeats of the signal only if the program has no listener of its own. A program that has one may remove it, and raise
+    // the signal again in order to exit. That signal must not be ignored.
     if (hasSwallowedInterrupt) {
         const ignoreRepeat = () => { };
         node.on("SIGINT", ignoreRepeat);
@@ -38,6 +41,7 @@ function onInterrupt() {
     for (const stop of workers)
         stop();
 }
+/** Ends the program as Ctrl-C would have, unless something has begun to listen for the signal meanwhile. */
 function interruptAgain() {
     hasSwallowedInterrupt = false;
     if (node?.listenerCount("SIGINT") === 0)
@@ -48,7 +52,8 @@ function interruptAgain() {
  * listener of its own, and still runs a second after its last worker, the signal is sent again.
  */
 async function untilInterrupt(work, stop) {
-    // The program is about to end. If a new worker started and listened, a loop that restarts workers would survive every Ctrl-C.
+    // Ctrl-C is about to end the program, so only wait, and do not run `work`. If a new worker started and listened, a loop that
+    // restarts workers would survive every Ctrl-C.
     if (hasSwallowedInterrupt)
         return new Promise((resolve) => setTimeout(resolve, graceMs));
     // Ours must be the first listener, because a listener that was added with `once` can no longer be counted after it has run.

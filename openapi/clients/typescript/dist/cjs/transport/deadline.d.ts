@@ -3,6 +3,7 @@
  * after each retryable failure, and returns true if no caller can wait for the retry.
  */
 export type Deadline = number | ((retryAt: number, error: unknown) => boolean);
+/** Tells whether a request that has failed with `error` should end, instead of being retried at the time `retryAt`. */
 export declare const givesUp: (deadline: Deadline, retryAt: number, error: unknown) => boolean;
 /**
  * A request that is retried for as long as any caller waits, while each caller fails at its own deadline. With a single

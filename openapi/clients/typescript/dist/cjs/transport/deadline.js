@@ -2,6 +2,7 @@
 // The deadlines of requests, including those that several callers wait for.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.SharedRequest = exports.givesUp = void 0;
+/** Tells whether a request that has failed with `error` should end, instead of being retried at the time `retryAt`. */
 const givesUp = (deadline, retryAt, error) => typeof deadline === "function" ? deadline(retryAt, error) : retryAt > deadline;
 exports.givesUp = givesUp;
 /**
@@ -31,6 +32,10 @@ class SharedRequest {
             settle(waiter);
         this.#waiters.clear();
     }
+    /**
+     * Rejects the callers that cannot wait for a retry at `retryAt`. If none can wait, it returns true instead, which ends the
+     * request.
+     */
     #failOverdue(retryAt, error) {
         const overdue = [...this.#waiters].filter(({ deadline }) => (0, exports.givesUp)(deadline, retryAt, error));
         // If all callers are overdue, they fail with `result`. If they failed earlier, their next calls could join a request that is

@@ -2,7 +2,10 @@
 export declare const keepMs = 5000;
 /** A worker that has been busy for this long leaves its other partitions to other workers. */
 export declare const busyMs = 250;
-/** In a topic with up to this many partitions, a slow handler claims one at a time, so that other workers get some too. */
+/**
+ * A topic with up to this many partitions counts as small. In such a topic, a worker with a slow handler usually claims one
+ * partition at a time, so that other workers get some too.
+ */
 export declare const fewPartitions = 64;
 /** The fields of a claim that limit its partitions and its records. */
 export interface ClaimSize {
@@ -16,6 +19,7 @@ export interface PolicyParameters {
     /** The usual size limit for the response to a claim. */
     minClaimBytes?: number;
     writeTimes?: WriteTimes;
+    /** True for a worker with a concurrency of 1 whose server keeps its records in Kafka. See `noteWrite`. */
     isSerialOnGateway?: boolean | undefined;
 }
 /**
@@ -43,16 +47,18 @@ export declare class ClaimPolicy {
      */
     planClaim(now: number, freePermits: number, maxRecords: number): ClaimSize;
     /**
-     * Tells whether a worker with a backlog offers other workers the partitions that it has claimed together. In a small topic, one
-     * wide claim may have taken all partitions.
+     * Tells whether a concurrent worker with a backlog should release partitions from a wide claim sooner than usual. In a small
+     * topic, that claim may have taken all partitions, and left none for other workers.
      */
     sharesBacklogEarly(): boolean;
-    /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
+    /** Returns the number of partitions whose pages the handler can finish in about the time that another claim would take. */
     partitionsForHandlerSpeed(now: number, freePermits: number): number;
     keepsIdlePartitions(now: number): boolean;
     /**
-     * Returns the size limit for the response to a claim. If claims bring all records and each waits for a slow write, the worker
-     * would fall behind with the usual limit. It then asks for twice what the network has been seen to carry promptly.
+     * Returns the size limit for the response to a claim.
+     *
+     * A worker that keeps no partitions gets all its records through claims. If writes are slow, it can make only a few claims a
+     * second, and would fall behind with the usual limit. It then asks for twice the size that has arrived promptly before.
      */
     maxBytes(now: number): number;
     /** Tells whether a response may have had no space for the next record. */

@@ -1,17 +1,27 @@
 "use strict";
-// How many partitions a worker claims at once, and whether it keeps those that have caught up.
+// Decides how many partitions a worker claims at once, and whether it keeps those that have caught up. `Claims` (claim.ts)
+// follows these decisions. The policy does no I/O and has no clock: callers pass the time as `now`, in milliseconds.
 //
-// A kept partition needs no claim, which is a durable write, but costs a read for each page. With many busy partitions, one
-// claim that brings the pages of all of them is cheaper. The policy does no I/O and has no clock: callers pass the time.
+// A claim is a request that leases partitions, and returns a page of records for each. It costs a durable write. A worker that
+// "keeps" a partition holds on to the lease, and so needs no further claim, but it needs a read for each page. With many busy
+// partitions, one claim that brings the pages of all of them is cheaper.
 //
-// The Go and Python clients have the same policy, and all three run producer/consumer/testdata/claim_policy.json.
+// A "wide" claim asks for many partitions. A "permit" allows one handler call at a time: a serial worker has one, and a
+// concurrent worker has as many as its `concurrency`. `chars` is the length of a response's text, which serves as its size in
+// bytes.
+//
+// The Go and Python clients have the same policy, and all three run the test cases in
+// producer/consumer/testdata/claim_policy.json.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ClaimPolicy = exports.WriteTimes = exports.fewPartitions = exports.busyMs = exports.keepMs = void 0;
 /** A worker releases the idle partitions that it keeps once it has had no record for this long. */
 exports.keepMs = 5_000;
 /** A worker that has been busy for this long leaves its other partitions to other workers. */
 exports.busyMs = 250;
-/** In a topic with up to this many partitions, a slow handler claims one at a time, so that other workers get some too. */
+/**
+ * A topic with up to this many partitions counts as small. In such a topic, a worker with a slow handler usually claims one
+ * partition at a time, so that other workers get some too.
+ */
 exports.fewPartitions = 64;
 const maxPartitionsPerClaim = 256;
 const defaultClaimBytes = 1 << 20;
@@ -28,6 +38,7 @@ const recentPages = 16;
 const rememberedPages = 256;
 /** The cap on one page's duration. Otherwise a few calls that hung would keep claims at one partition. */
 const maxPageMs = 1_000;
+/** A write, which is a commit or a transaction, is fast if it takes less than this. */
 const fastWriteMs = 20;
 /** For how long the duration of a write is remembered. */
 const writeMemoryMs = 60_000;
@@ -68,7 +79,7 @@ class ClaimPolicy {
     #claimedAt = new Map();
     /** The last pages of a serial worker, oldest first. */
     #pages = [];
-    /** The size of the largest response since the last claim that was late or failed. */
+    /** The size of the largest response since the last claim that was late or failed. The network can carry this much promptly. */
     #promptChars = 0;
     /** The topic has at least this many partitions. */
     #partitionsSeen = 0;
@@ -77,7 +88,9 @@ class ClaimPolicy {
     #charsPerRecord = 1;
     /** Whether any claim has brought more than one partition. */
     #hasClaimedSeveral = false;
+    /** Whether the handler has taken at least `busyMs` for a page since the last claim was sent. */
     #hadSlowCall = false;
+    /** Until this time, the worker releases each partition as soon as it has caught up with it. */
     #keepsNoneUntil = -Infinity;
     /** When the worker counts as idle, unless a claim brings partitions before then. */
     #idleAt = Infinity;
@@ -114,13 +127,13 @@ class ClaimPolicy {
         return { maxPartitions: Math.min(partitions, maxRecords), limit: maxRecords };
     }
     /**
-     * Tells whether a worker with a backlog offers other workers the partitions that it has claimed together. In a small topic, one
-     * wide claim may have taken all partitions.
+     * Tells whether a concurrent worker with a backlog should release partitions from a wide claim sooner than usual. In a small
+     * topic, that claim may have taken all partitions, and left none for other workers.
      */
     sharesBacklogEarly() {
         return this.#partitionsSeen <= exports.fewPartitions && this.#pageMs() >= slowPageMs;
     }
-    /** Returns as many partitions as the handler gets through in about the time that another claim would take. */
+    /** Returns the number of partitions whose pages the handler can finish in about the time that another claim would take. */
     partitionsForHandlerSpeed(now, freePermits) {
         const pageMs = this.#pageMs();
         const mayClaimSeveral = pageMs < fastPageMs || this.#partitionsSeen > exports.fewPartitions;
@@ -133,8 +146,10 @@ class ClaimPolicy {
         return now >= this.#keepsNoneUntil;
     }
     /**
-     * Returns the size limit for the response to a claim. If claims bring all records and each waits for a slow write, the worker
-     * would fall behind with the usual limit. It then asks for twice what the network has been seen to carry promptly.
+     * Returns the size limit for the response to a claim.
+     *
+     * A worker that keeps no partitions gets all its records through claims. If writes are slow, it can make only a few claims a
+     * second, and would fall behind with the usual limit. It then asks for twice the size that has arrived promptly before.
      */
     maxBytes(now) {
         if (this.keepsIdlePartitions(now) || this.#writeTimes.fastestMs(now) < fastWriteMs)
@@ -178,8 +193,9 @@ class ClaimPolicy {
                 break;
             this.#claimedAt.delete(partition);
         }
-        // A program's workers can keep all of a small topic between them. If one released its partitions for exceeding its own limit,
-        // the others would exceed theirs, and even light traffic would then need a claim for each record.
+        // The worker stops keeping partitions if it holds, or has recently claimed, more than a limit. In a small topic, that is the
+        // limit of the whole program, because its workers can keep all partitions between them. If one released its partitions for
+        // exceeding its own share, the others would exceed theirs, and even light traffic would then need a claim for each record.
         const limit = this.#partitionsSeen > exports.fewPartitions ? this.maxKept : this.#maxKeptByProgram;
         if (Math.max(held, this.#claimedAt.size) > limit)
             this.#keepsNoneUntil = now + exports.keepMs;

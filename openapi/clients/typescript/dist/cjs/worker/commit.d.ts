@@ -26,16 +26,22 @@ export declare class Commits {
      */
     commit(commits: PartitionCommit[]): Promise<void>;
     /**
-     * Marks the leases as lost that a refused transaction shows to be fenced, and returns false if there is none.
+     * Marks the fenced leases of a refused transaction as lost. Returns false if the refusal has another cause.
      *
-     * The server names only the first fenced lease, but a seek or a late claim can end hundreds. So when `refusals`, the number of
-     * refusals in a row, reaches two, this looks up all leases.
+     * The server names only the first fenced lease, but a seek or a delayed claim can end hundreds, and each would cost another
+     * refusal. So when `refusals`, the number of refusals in a row, reaches two, this asks the server about all leases.
      */
     endFencedLeases(sent: {
         lease: PartitionLease;
     }[], refusal: OncelogError, refusals: number): Promise<boolean>;
-    /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
+    /**
+     * Stores records with their commits, all or nothing. It returns undefined on success. If a new claim would fix the failure, it
+     * returns the error, and otherwise it throws the error.
+     */
     transact(entries: CommitWithRecords[]): Promise<Error | undefined>;
-    /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is marked as lost. */
+    /**
+     * Asks the server whether an offset is committed as done. If the lease has ended, or the server's position is unknown, this
+     * marks the lease as lost and returns false.
+     */
     isDone(lease: PartitionLease, offset: number): Promise<boolean>;
 }

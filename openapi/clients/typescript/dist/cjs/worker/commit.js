@@ -5,6 +5,13 @@ exports.blamedCommit = blamedCommit;
 exports.finishAll = finishAll;
 // Sends a worker's commits, and renews its leases. Each commit is a write to the disk or the bucket, so one request covers all
 // partitions that have progress or need a renewal.
+//
+// A commit stores the consumer's position in a partition, and the ranges of later offsets that are `done` (ranges.ts). It names
+// its lease by the "generation", a number that the server has assigned. If a seek or a newer claim has ended that lease, the
+// server refuses the commit, and the lease is "fenced".
+//
+// A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number. The request option `member`
+// names a JSON field that a valid response must have.
 const errors_js_1 = require("../errors.js");
 const abort_js_1 = require("../runtime/abort.js");
 const server_js_1 = require("../server.js");
@@ -12,6 +19,7 @@ const claim_js_1 = require("./claim.js");
 const condition_js_1 = require("./condition.js");
 const ranges_js_1 = require("./ranges.js");
 const transaction_size_js_1 = require("./transaction_size.js");
+/** Returns a commit that only renews a lease, by repeating its position. */
 const renewal = (lease) => ({ lease, nextOffset: lease.position, done: [] });
 const hasFinished = ({ nextOffset, done }, offset) => offset < nextOffset || (0, ranges_js_1.covers)((0, ranges_js_1.parseRanges)(done), offset);
 /** Returns the index of the commit for which the server has refused a transaction. */
@@ -61,10 +69,10 @@ class Commits {
         await finishAll(commits.filter((commit) => remaining.includes(commit)).map((commit) => this.#commitAlone(commit)));
     }
     /**
-     * Marks the leases as lost that a refused transaction shows to be fenced, and returns false if there is none.
+     * Marks the fenced leases of a refused transaction as lost. Returns false if the refusal has another cause.
      *
-     * The server names only the first fenced lease, but a seek or a late claim can end hundreds. So when `refusals`, the number of
-     * refusals in a row, reaches two, this looks up all leases.
+     * The server names only the first fenced lease, but a seek or a delayed claim can end hundreds, and each would cost another
+     * refusal. So when `refusals`, the number of refusals in a row, reaches two, this asks the server about all leases.
      */
     async endFencedLeases(sent, refusal, refusals) {
         if (refusal.code === "unknown-consumer") {
@@ -87,7 +95,10 @@ class Commits {
         }
         return true;
     }
-    /** Stores records with their commits, all or nothing. Returns an error that a new claim would fix, and throws any other. */
+    /**
+     * Stores records with their commits, all or nothing. It returns undefined on success. If a new claim would fix the failure, it
+     * returns the error, and otherwise it throws the error.
+     */
     async transact(entries) {
         for (const { lease, records } of entries)
             for (const record of records)
@@ -100,6 +111,8 @@ class Commits {
                 return send();
             throw error;
         });
+        // The server has refused a retry as too large, but an earlier attempt got no response. If the consumer's position shows that
+        // nothing is stored, this is an ordinary refusal, and the caller can send less or give up on the record.
         if ((0, errors_js_1.isTooLargeAfterLoss)(response) && (await this.#isUncommitted(entries)))
             throw Object.assign(response, { outcome: "not-applied" });
         // A gateway remembers only a consumer's last transactions, and refuses a retry of an older one with this code. A proxy may
@@ -109,6 +122,7 @@ class Commits {
         if (response instanceof Error)
             return response;
         for (const { lease, nextOffset, done, records } of entries) {
+            // Later commits carry this offset, so that the server fences the lease if a rollback loses this transaction.
             if (records.length > 0)
                 lease.after = done.at(-1)?.[1] ?? nextOffset - 1;
             lease.position = nextOffset;
@@ -116,7 +130,10 @@ class Commits {
         }
         return undefined;
     }
-    /** Asks the server whether a transaction has finished an offset. If the lease has ended, it is marked as lost. */
+    /**
+     * Asks the server whether an offset is committed as done. If the lease has ended, or the server's position is unknown, this
+     * marks the lease as lost and returns false.
+     */
     async isDone(lease, offset) {
         const response = await this.#runWithStopTimeout((signal) => this.#claims.positions(Infinity, signal));
         const found = Array.isArray(response) ? response.find(({ partition }) => partition === lease.partition) : undefined;
@@ -152,10 +169,13 @@ class Commits {
         }
         if (!(failure instanceof Error))
             return confirm(commit);
-        // The next claim shows what is committed, and fences attempts that are still in flight.
+        // Give up the lease. The next claim shows what is committed, and fences any attempt of this commit that is still in flight.
         this.#claims.noteLost(lease, failure);
     }
-    /** Renews each lease after a third of its duration. It waits no longer than that for a renewal, whose response may never come. */
+    /**
+     * Renews each lease after a third of its duration. A renewal's response may never come, so the loop waits for it no longer than
+     * another third, and then sends a new renewal.
+     */
     async #renewLoop() {
         const { ttlMs } = this.#job.claim;
         const closed = this.#closed.signal;
@@ -276,6 +296,7 @@ class Commits {
     }
 }
 exports.Commits = Commits;
+/** Records in the lease that the server has stored this commit. */
 function confirm({ lease, nextOffset, done }) {
     lease.position = nextOffset;
     lease.committed = { nextOffset, done };

@@ -13,4 +13,8 @@ export declare function checkDeadLetterTopic(server: Server, topic: string, sign
  * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
  */
 export declare function deadLetterVariants(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
+/**
+ * Returns an error as a short text. Lone surrogates, which the cut can leave behind and UTF-8 cannot encode, become question
+ * marks.
+ */
 export declare function reasonOf(error: unknown, maxLength: number): string;

@@ -3,7 +3,8 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkDeadLetterTopic = checkDeadLetterTopic;
 exports.deadLetterVariants = deadLetterVariants;
 exports.reasonOf = reasonOf;
-// Builds dead letters. A worker stores one in the dead-letter topic when it gives up on a record.
+// Builds dead letters. A dead letter is a copy of a record on which the handler has failed too often. The worker stores it in the
+// dead-letter topic, and moves on. failures.ts decides when that happens.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const server_js_1 = require("../server.js");
@@ -48,6 +49,10 @@ function deadLetterVariants(topic, record, origin, consumer, error) {
         (0, record_js_1.encode)(topic, new Uint8Array(), { headers: { ...short, "oncelog-error": reasonOf(error, 100) } }),
     ];
 }
+/**
+ * Returns an error as a short text. Lone surrogates, which the cut can leave behind and UTF-8 cannot encode, become question
+ * marks.
+ */
 function reasonOf(error, maxLength) {
     try {
         return String(error).slice(0, maxLength).replace(/\p{Surrogate}/gu, "?");

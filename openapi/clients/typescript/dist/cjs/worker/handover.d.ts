@@ -4,6 +4,9 @@ export declare class Handover {
     #private;
     constructor(claims: Claims);
     noteCall(ms: number): void;
-    /** Begins to drain a partition whose time slice has ended, or cancels a drain. `canSpare` ends the time slice early. */
+    /**
+     * Begins to drain a partition whose time slice has ended, or cancels a drain. `held` lists the worker's partitions. `canSpare`
+     * says that the others have enough waiting records to keep the worker busy, and ends the time slice early.
+     */
     review(partition: PoolPartition, held: PoolPartition[], canSpare: boolean): void;
 }

@@ -4,14 +4,14 @@ import type { Job } from "./job.js";
 import { type RecordPage } from "./pages.js";
 export declare class Inbox {
     #private;
-    /** How many records to fetch at once. */
+    /** How many records to fetch at once. `Round` (round.ts) adapts it to the number that the handler gets through. */
     limit: number;
     constructor(job: Job, claims: Claims, condition: Condition);
     get hasPages(): boolean;
     get isClaiming(): boolean;
     /**
-     * Claims partitions, and adds their pages. If claims bring only one partition each, this one has only a few records, and the
-     * worker keeps up, it then starts several more claims in parallel.
+     * Claims partitions, and adds their pages. It then starts more claims in parallel if three things hold: this claim has brought
+     * all records of its partition, the worker keeps up, and the policy allows only one partition for each claim.
      */
     claim(waitMs: number): Promise<void>;
     /**
@@ -19,7 +19,10 @@ export declare class Inbox {
      * instead, a partition whose pages always arrive during a slow commit would never be handled.
      */
     refresh(): Promise<void>;
-    /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
+    /**
+     * Removes and returns the first page that is not stale. On the way, it drops partitions whose leases are lost or about to
+     * expire, because those may have gone to another worker.
+     */
     take(): {
         lease: PartitionLease;
         page: RecordPage;

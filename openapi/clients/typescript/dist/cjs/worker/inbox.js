@@ -6,7 +6,7 @@ const pages_js_1 = require("./pages.js");
 /** The most claims in flight. Where writes are slow, claiming 16 partitions one after the other would take seconds. */
 const maxClaims = 4;
 class Inbox {
-    /** How many records to fetch at once. */
+    /** How many records to fetch at once. `Round` (round.ts) adapts it to the number that the handler gets through. */
     limit;
     #job;
     #claims;
@@ -17,10 +17,13 @@ class Inbox {
     /** The partitions that have caught up, each with the controller that ends its long poll. */
     #kept = new Map();
     #claimsInFlight = 0;
+    /** When the last page of any partition arrived. The worker counts as idle `keepMs` later. */
     #lastPageAt = 0;
     /**
-     * True from when a partition catches up until the worker is next busy. It starts false, so a new worker claims nothing beside
-     * its first page. If that page crashed the process, each restart would otherwise claim the same other partitions behind it.
+     * True from when the worker catches up with a partition until it is next busy. Only then does it make claims in parallel.
+     *
+     * It starts false, so a new worker claims no other partition along with its first page. Otherwise, if that page crashed the
+     * process, each restart would claim the same other partitions, and they would be stuck too.
      */
     #keepsUp = false;
     constructor(job, claims, condition) {
@@ -36,8 +39,8 @@ class Inbox {
         return this.#claimsInFlight > 0;
     }
     /**
-     * Claims partitions, and adds their pages. If claims bring only one partition each, this one has only a few records, and the
-     * worker keeps up, it then starts several more claims in parallel.
+     * Claims partitions, and adds their pages. It then starts more claims in parallel if three things hold: this claim has brought
+     * all records of its partition, the worker keeps up, and the policy allows only one partition for each claim.
      */
     async claim(waitMs) {
         this.#claimsInFlight++;
@@ -49,8 +52,8 @@ class Inbox {
         if (!grants[0]?.atEnd || !this.#keepsUp || this.#claims.partitionsToClaim() > 1)
             return;
         const wanted = Math.min(maxClaims, this.#claims.policy.maxKept - this.#claims.held.size);
-        // These claims do not wait for records. Parallel claims cannot list each other's leases in `keep`, so one that waited through
-        // an outage could take over such a lease.
+        // These claims do not wait for records. A claim's field `keep` lists the leases that it must leave alone, but cannot list
+        // those that a parallel claim gets later. So a claim that waited through an outage could take over such a lease.
         while (this.#claimsInFlight < wanted)
             void this.claim(0);
     }
@@ -62,7 +65,10 @@ class Inbox {
         const stale = [...this.#pages].filter(([, page]) => (0, pages_js_1.isStale)(page));
         await Promise.all(stale.map(([lease, page]) => this.#refetch(lease, page)));
     }
-    /** Removes and returns the first page that is fresh, and whose partition cannot have gone to another worker. */
+    /**
+     * Removes and returns the first page that is not stale. On the way, it drops partitions whose leases are lost or about to
+     * expire, because those may have gone to another worker.
+     */
     take() {
         for (const [lease, page] of this.#pages) {
             if ((0, pages_js_1.isStale)(page))
@@ -113,8 +119,9 @@ class Inbox {
         }
     }
     /**
-     * Returns how many records a claim asks for. A failed call lowers `limit`, but while the worker gets all its records through
-     * claims, that must not make the other partitions wait. So it allows at least one record for each partition.
+     * Returns how many records a claim asks for. A failed handler call lowers `limit`. If the worker keeps no partitions, all its
+     * records come through claims, and a low limit would make the healthy partitions wait too. So the claim then asks for at least
+     * one record for each partition.
      */
     #claimLimit() {
         if (this.#claims.keepsIdle)
@@ -151,8 +158,8 @@ class Inbox {
             this.#pages.delete(lease);
             return this.#claims.drop(lease); // the next claim reports any error
         }
-        // A claim's page stops before offsets that are done already. A plain read does not know those, so it is cut at the same
-        // offset.
+        // A claim's page stops before offsets that a concurrent worker has finished out of order. A plain read would include those,
+        // so the new page must not go beyond the old one, unless that reached the end of the partition.
         const end = Math.min(nextOffset, page.nextOffset);
         this.#pages.set(lease, atEnd ? page : { from, nextOffset: end, records: page.records.filter(({ offset }) => offset < end), at: page.at });
     }

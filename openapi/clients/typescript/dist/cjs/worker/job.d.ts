@@ -38,7 +38,7 @@ export interface WorkOptions {
     /** Called if a commit is fenced or its outcome is unknown, so that records may come again. Default: console.warn. */
     onLeaseLost?: (partition: number, error: Error) => void;
 }
-/** The options that workers read while they run. */
+/** The names of the options that are copied into `Job.options`, because workers read them while they run. */
 export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
@@ -51,14 +51,16 @@ export interface Job {
     consumer: string;
     handle: Handle;
     options: Pick<WorkOptions, (typeof retainedOptions)[number]>;
-    /** The fields that every claim request has. */
+    /**
+     * The fields that every claim has. A claim is the request with which a worker leases partitions. `ttlMs` is the lease duration.
+     */
     claim: {
         from: string;
         ttlMs: number;
         values?: "both";
         untilClosed?: true;
     };
-    /** True if the program has chosen the member's name. An earlier run may then have left leases under it. */
+    /** True if the program has set the option `member`. An earlier run of the program may then have left leases under that name. */
     isNamed: boolean;
     maxRecords: number;
     retryDelayMs: number;
@@ -66,13 +68,22 @@ export interface Job {
     writeTimes: WriteTimes;
     /** The server keeps its records in Kafka. */
     onGateway?: boolean;
-    /** The server checks a cursor in commits; those before oncelog 0.9 refuse one. */
+    /**
+     * The server accepts `within` in commits. That is the cursor of the worker's reads, with which the server notices that a
+     * rollback has lost those records. Servers before oncelog 0.9 refuse it.
+     */
     commitsWithin?: boolean;
-    /** The server accepts `keep` in claims and `after` in commits; those before oncelog 0.10 refuse them. */
+    /**
+     * The server accepts `keep` in claims, which protects the worker's other leases, and `after` in commits, which detects a lost
+     * transaction. Servers before oncelog 0.10 refuse both.
+     */
     takesPositions?: boolean;
-    /** The server accepts `release` in claims; those before oncelog 0.15 refuse it. The first refusal turns this off. */
+    /**
+     * The server accepts `release` in claims, which ends single leases by their generation numbers. Servers before oncelog 0.15
+     * refuse it, and can only end all leases of a member name together. The first refusal turns this off.
+     */
     releasesByGeneration?: boolean;
-    /** How many ranges the server stores with a position; undefined before oncelog 0.8. */
+    /** How many ranges of done offsets (ranges.ts) the server stores with a position. It is undefined before oncelog 0.8. */
     maxDoneRanges?: number | undefined;
     /** It is aborted when the workers are to stop. */
     stop: AbortSignal;

@@ -5,6 +5,7 @@ export interface LeaseId {
     readonly member: string;
     readonly generation: number;
 }
+/** The fields of a release request. It ends all leases of `member`, and those whose generations are in `release`. */
 export interface ReleaseFields {
     member: string;
     release?: number[];
@@ -12,7 +13,10 @@ export interface ReleaseFields {
 /** Sends a claim for no partitions, without retries. */
 type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
 export declare const generationsOf: (leases: LeaseId[]) => number[];
-/** Tells whether a request has reached a server before oncelog 0.15, as it can after a downgrade or among mixed gateways. */
+/**
+ * Tells whether the server has refused a claim's field `release`, as servers before oncelog 0.15 do. A worker can meet one after
+ * a downgrade, or among gateways of different versions.
+ */
 export declare const refusesReleaseField: (error: unknown) => boolean;
 export declare class MemberNames {
     #private;
@@ -32,7 +36,7 @@ export declare class MemberNames {
     releaseName(member: string): void;
     /**
      * Releases stray leases, which have one of the worker's names but are unknown to it. Otherwise their partitions would wait
-     * until the leases expire.
+     * until the leases expire. `positions` is the server's list of the consumer's partitions, with the holder of each.
      */
     releaseStrays(positions: Schemas["ConsumerPosition"][]): void;
     /** Sends the pending releases without waiting for a claim. Leases that end at the same moment share a request. */

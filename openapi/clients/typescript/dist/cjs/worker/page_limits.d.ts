@@ -1,6 +1,6 @@
 export declare class PageLimits {
     #private;
-    /** Leaves the records beyond the partition's limit to a later claim. */
+    /** Cuts a page to its partition's limit. A later claim fetches the other records again. */
     shorten<RecordPage extends {
         records: {
             offset: number;

@@ -1,14 +1,15 @@
 "use strict";
-// Shortens the pages of partitions whose results the server has refused.
+// Limits how many records of a partition a serial worker handles before it commits, after the server has refused a result there.
+// A result is a record that the handler of `transform` returns.
 //
-// Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such results,
-// as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
+// Results are stored in order, so the handler calls after a refused result have to be repeated. If a backlog has many such
+// results, as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PageLimits = void 0;
 class PageLimits {
     /** The most records in a page, by partition. */
     #limits = new Map();
-    /** Leaves the records beyond the partition's limit to a later claim. */
+    /** Cuts a page to its partition's limit. A later claim fetches the other records again. */
     shorten(partition, page) {
         const limit = this.#limits.get(partition) ?? page.records.length;
         const firstLeftOut = page.records[limit];

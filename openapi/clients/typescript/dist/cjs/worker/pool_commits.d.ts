@@ -25,6 +25,8 @@ export declare class PoolCommitter {
     commitNow(source: CommitSource): void;
     /** Like `commitNow`, but waits for the commit. */
     commitAndWait(source: CommitSource): Promise<void>;
-    /** Stores the dead letter of a record. Returns false if the record is still open. */
+    /**
+     * Stores the dead letter of a record, and marks its offset as done. Returns false if the record must still count as unfinished.
+     */
     storeDeadLetter(source: CommitSource, offset: number, variants: Outgoing[]): Promise<boolean>;
 }

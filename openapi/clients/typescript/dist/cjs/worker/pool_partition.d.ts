@@ -17,6 +17,7 @@ export interface PoolContext {
 export interface Call {
     /** Calls with the same id must not overlap. It is the hash of the record key, or without a key the offset as a negative number. */
     id: string | number;
+    /** True if the record has failed before. */
     retry: boolean;
     began: number;
     ended: Promise<void>;
@@ -39,13 +40,19 @@ export declare class PoolPartition implements CommitSource {
     get idle(): boolean;
     /** True if the partition has work, and is neither being drained nor released. */
     get active(): boolean;
-    /** True if all open records wait for others, and the partition is reading ahead to find one that can start. */
+    /**
+     * True if no open record is ready, and the partition is reading ahead to find one that is. That happens in a long run of
+     * records with the same key, because each waits for the one before it.
+     */
     get readsPastRun(): boolean;
     /** Works on the partition until it is released, and its calls have ended. */
     run(): Promise<void>;
-    /** Starts an attempt if a record is ready for one. */
+    /**
+     * Starts a handler call if a record is ready for one. Unless `mayRetry` is true, it considers only records that have not
+     * failed.
+     */
     start(mayRetry: boolean): Call | undefined;
-    /** Begins or cancels a drain. */
+    /** Sets `draining`, which begins or cancels a drain. handover.ts decides when to do that. */
     drain(draining: boolean): void;
     /** Starts no more calls, and releases the partition when its running calls have ended. Unlike a drain, this cannot be cancelled. */
     leave(): void;

@@ -1,8 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PoolPartition = void 0;
-// One leased partition of a concurrent worker. It reads ahead, calls the handler for the records that its window allows, and
-// retries those that fail.
+// One leased partition of a concurrent worker. It reads ahead, calls the handler for its records, and retries those that fail.
+//
+// Its `Window` (window.ts) tracks the "open" records, which have been read and are not finished, and decides which may start
+// next. The worker's dispatcher (pool.ts) calls `start` when it has a free "permit", which allows one handler call. The
+// `PoolCommitter` (pool_commits.ts) commits the progress.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const abort_js_1 = require("../runtime/abort.js");
@@ -13,11 +16,20 @@ const failures_js_1 = require("./failures.js");
 const pages_js_1 = require("./pages.js");
 const ranges_js_1 = require("./ranges.js");
 const window_js_1 = require("./window.js");
-/** The time between two attempts while the window is braked, which means that its circuit breaker is open. */
+/**
+ * The time between two attempts while the window is `braked`. Its circuit breaker is then open, because many records have failed
+ * without a success between them.
+ */
 const brakeMs = 1_000;
-/** The pause after a page that was read only to find newer records. A page has up to 1 MiB, so this allows 16 MiB a second. */
+/**
+ * After a failure, the window is `wary`, and the partition reads ahead to find newer records even while others are ready. This is
+ * the pause between those reads. A page has up to 1 MiB, so it allows 16 MiB a second.
+ */
 const waryMs = 64;
-/** A partition that will not be kept is read again only after this time, because fast calls have finished with it by then. */
+/**
+ * The delay before the first read, if the claim has brought all records and the worker keeps no idle partitions. Fast calls
+ * finish within this time, and the partition is then released without any read.
+ */
 const nextReadDelayMs = 20;
 class PoolPartition {
     lease;
@@ -40,10 +52,13 @@ class PoolPartition {
     #pendingDeadLetters = 0;
     /** The read in flight, unless that is a long poll. */
     #reading;
+    /** True if the window has got all records that the partition had at the last read. */
     #atEnd = false;
     /** True once the partition has been read to the end of a closed topic. */
     #closed = false;
+    /** When the last call began. The open circuit breaker counts its delay from then. */
     #lastStart = -Infinity;
+    /** True while a timer waits for the next attempt that the open circuit breaker allows. */
     #brakeTimer = false;
     /** The number of records that retention has deleted, and that have not been reported yet. */
     #trimmed = 0;
@@ -71,7 +86,10 @@ class PoolPartition {
     get active() {
         return !this.idle && !this.draining && !this.leaving;
     }
-    /** True if all open records wait for others, and the partition is reading ahead to find one that can start. */
+    /**
+     * True if no open record is ready, and the partition is reading ahead to find one that is. That happens in a long run of
+     * records with the same key, because each waits for the one before it.
+     */
     get readsPastRun() {
         return this.#reading !== undefined && !this.window.canTake(true);
     }
@@ -97,7 +115,10 @@ class PoolPartition {
             await Promise.all([reading, this.#condition.waitUntil(isQuiet)]);
         }
     }
-    /** Starts an attempt if a record is ready for one. */
+    /**
+     * Starts a handler call if a record is ready for one. Unless `mayRetry` is true, it considers only records that have not
+     * failed.
+     */
     start(mayRetry) {
         while (this.active && this.uncommitted < this.#pool.job.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
             const taken = this.window.take(mayRetry);
@@ -106,12 +127,13 @@ class PoolPartition {
             this.#condition.notify(); // the read loop may need to fetch more, if that was the last ready record
             if (!oldCall)
                 return this.#call(taken, id);
+            // A call from an earlier lease is still handling this key or record, so the record waits until that call has ended.
             this.window.postpone(taken.offset);
             oldCall.then(() => this.#wake(taken.offset));
         }
         return undefined;
     }
-    /** Begins or cancels a drain. */
+    /** Sets `draining`, which begins or cancels a drain. handover.ts decides when to do that. */
     drain(draining) {
         this.draining = draining;
         this.#condition.notify();
@@ -170,22 +192,29 @@ class PoolPartition {
         const { job, committer } = this.#pool;
         const { offset } = record;
         this.window.fail(offset);
-        this.drain(false); // the next worker would count attempts from 1, so a slow failing call would never become a dead letter
+        // Cancel any drain. The next worker would count attempts from 1, so a record whose calls fail slowly would never become a
+        // dead letter.
+        this.drain(false);
+        // If the record's key keeps failing and the window is full, the record is "shed": it becomes a dead letter without retries.
+        // Whether the window is full is known only after the read in flight.
         if (this.#reading && this.window.isHopeless(offset))
-            await this.#reading; // only then is it known whether the window is full
+            await this.#reading;
         const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
         const { delayMs, variants } = (0, failures_js_1.countFailure)(job, failure);
         if (!variants)
             return this.#retryLater(offset, delayMs, error);
         const stored = this.#giveUp(failure, variants, delayMs);
+        // Waiting for the dead letter holds this call's permit, which slows the worker down. That is wanted only if dead letters pile
+        // up.
         if (committer.isBehind)
-            await stored; // otherwise another record can use this permit meanwhile
+            await stored;
     }
     #retryLater(offset, delayMs, error) {
         const isProducerError = (0, errors_js_1.blamesProducer)(error);
         this.#after(delayMs, () => {
-            // While the circuit breaker is open, all untried records go before any retry, at one a second. Only a second attempt stops
-            // a worker whose producer is fenced, so with a backlog it would keep its partitions for hours.
+            // A worker whose handler uses a fenced producer stops at a record's second attempt; see `countFailure`. While the circuit
+            // breaker is open, all untried records go before any retry, at one a second. With a backlog, that worker would keep its
+            // partitions for hours, so this closes the circuit breaker.
             if (isProducerError)
                 this.window.unbrake();
             this.#wake(offset);

@@ -15,5 +15,8 @@ export declare const formatRanges: (ranges: Range[]) => string;
 export declare function search<T>(items: T[], isReached: (item: T) => boolean): number;
 /** Tells whether one of the ranges has all offsets from `first` to `last`. */
 export declare function covers(ranges: Range[], first: number, last?: number): boolean;
-/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
+/**
+ * Returns the ranges that are new or have grown since `earlier`. A range that has grown is returned whole, because its new parts
+ * could be several ranges, and their number could exceed the server's limit.
+ */
 export declare const changedSince: (ranges: Range[], earlier?: Range[]) => Range[];

@@ -1,5 +1,6 @@
 "use strict";
-// Ranges of offsets. A concurrent worker finishes records out of order, so its commits list the done offsets after the position.
+// Parses, formats and searches ranges of offsets. A concurrent worker finishes records out of order. So besides the position,
+// which is the first unfinished offset, its commits list the ranges of later offsets that are done.
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.changedSince = exports.formatRanges = void 0;
 exports.parseRanges = parseRanges;
@@ -34,6 +35,9 @@ function covers(ranges, first, last = first) {
     const range = ranges[search(ranges, ([, end]) => end >= last)];
     return range !== undefined && range[0] <= first;
 }
-/** Returns the ranges that are new or have grown. They are not split, so their number stays within the server's limit. */
+/**
+ * Returns the ranges that are new or have grown since `earlier`. A range that has grown is returned whole, because its new parts
+ * could be several ranges, and their number could exceed the server's limit.
+ */
 const changedSince = (ranges, earlier = []) => ranges.filter(([first, last]) => !covers(earlier, first, last));
 exports.changedSince = changedSince;

@@ -7,9 +7,11 @@ import type { RecordPage } from "./pages.js";
 export interface HandlerBatch {
     lease: PartitionLease;
     page: RecordPage;
-    /** The results of each record that is handled and not committed yet. */
+    /** The results of the records that are handled and not committed yet. `results[i]` belongs to `page.records[i]`. */
     results: Outgoing[][];
-    /** The error of the record after those. It is wrapped, because anything can be thrown, even undefined. */
+    /**
+     * The error of the first record that has no entry in `results`. It is wrapped, because anything can be thrown, even undefined.
+     */
     failure?: {
         error: unknown;
     };

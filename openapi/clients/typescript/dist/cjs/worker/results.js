@@ -2,7 +2,10 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.commitRound = commitRound;
 exports.commitInHalves = commitInHalves;
-// Commits a serial worker's round together with its results. If the server refuses them, this finds the record that is to blame.
+// Commits a serial worker's "round", which is the handler calls that it has made since its last commit (round.ts).
+//
+// In `transform`, the handler returns records, which are its "results". They are stored in one transaction with the commit. If
+// the server refuses that transaction, this file finds the record that is to blame.
 const errors_js_1 = require("../errors.js");
 const commit_js_1 = require("./commit.js");
 const transaction_size_js_1 = require("./transaction_size.js");
@@ -21,7 +24,10 @@ async function commitRound(job, commits, round) {
             job.pageLimits.noteCommit(lease.partition, calls, fetched - page.records.length);
     }
 }
-/** Commits several batches together. After a refusal, it leaves out the fenced batches, or else bisects to find the one to blame. */
+/**
+ * Commits several batches together. If the server refuses that because some leases have ended (are fenced), it tries again
+ * without their batches. After any other refusal, it bisects to find the batch to blame.
+ */
 async function commitBatches(job, commits, all) {
     let batches = all;
     for (let refusals = 1; batches.length > 1; refusals++) {

@@ -3,11 +3,14 @@ import type { Inbox } from "./inbox.js";
 import type { Job } from "./job.js";
 import type { HandlerBatch } from "./results.js";
 /**
- * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
- * served.
+ * A round ends after this time, or when the JSON text of its results is longer than `roundChars`. Its work is then committed, and
+ * other partitions are served.
  */
 export declare const roundMs = 1000;
-/** Commits the calls before a slow call, which belongs to the `current` batch. The round no longer tracks the `finished` batches. */
+/**
+ * Commits the calls that have ended, while a slow call of the `current` batch is still running. It takes over the `finished`
+ * batches, which `run` then does not return.
+ */
 type CommitEarly = (finished: HandlerBatch[], current: HandlerBatch) => Promise<void>;
 export declare class Round {
     #private;

@@ -1,12 +1,16 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Round = exports.roundMs = void 0;
-// A round consists of the handler calls that a serial worker makes between two commits.
+// Runs one "round" of a serial worker, which is the handler calls that it makes between two commits. The worker's main loop
+// (serial.ts) creates a `Round` each time, and commits the batches that it returns.
+//
+// A batch is a page of records from one partition, together with its "results": the records that the handler of `transform`
+// returns.
 const record_js_1 = require("../record.js");
 const claim_policy_js_1 = require("./claim_policy.js");
 /**
- * A round ends after this time, or when its results exceed `roundChars`. Its work is then committed, and other partitions are
- * served.
+ * A round ends after this time, or when the JSON text of its results is longer than `roundChars`. Its work is then committed, and
+ * other partitions are served.
  */
 exports.roundMs = 1_000;
 const roundChars = 256 << 10;
@@ -20,7 +24,9 @@ class Round {
     #end = performance.now() + exports.roundMs;
     /** The batches of this round. The last one is being handled. */
     #batches = [];
+    /** The number of records that the round has handled successfully. */
     #records = 0;
+    /** The total length of their results, as JSON text. */
     #chars = 0;
     /** When the current call began, or the last one ended. */
     #callBoundary = 0;
@@ -69,7 +75,8 @@ class Round {
         }
         if (hasRecords)
             this.#policy.notePage(this.#callBoundary, lease.partition, this.#callBoundary - began);
-        // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to.
+        // Adapt the size of the next page, so that a slow handler does not fetch records that it will not get to. If this page was
+        // finished, the limit doubles. Otherwise it becomes twice the number of records that the round has handled.
         const managed = this.#records === recordsAfterPage ? this.#inbox.limit : Math.max(this.#records, 1);
         this.#inbox.limit = Math.min(maxRecords, 2 * managed);
     }

@@ -8,7 +8,10 @@ interface Source {
     };
     results: Outgoing[][];
 }
-/** Sources that fit into one transaction, or a single source with the number of its records in each of several transactions. */
+/**
+ * Either sources that fit into one transaction `together`, or one source that needs several transactions `alone`. `counts` says
+ * how many of its handled records each of those commits.
+ */
 export type Group<T> = {
     together: T[];
 } | {

@@ -4,6 +4,9 @@ exports.maxCommits = void 0;
 exports.splitForTransactions = splitForTransactions;
 // Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
 // limits, and a refused transaction fails the server's health check.
+//
+// A "result" is a record that the handler of `transform` has returned. It is stored in one transaction with the commit of the
+// record that caused it. results.ts sends the transactions.
 const record_js_1 = require("../record.js");
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;
@@ -61,7 +64,10 @@ function measure(record, limits, sourcePartition) {
     const bytes = isAscii ? record.json.length : new TextEncoder().encode(record.json).length;
     return { destination: `${record.topic}/${(0, record_js_1.route)(record, partitions, () => sourcePartition)}`, bytes, maxBatchBytes };
 }
-/** Takes the results of each item, and returns how many consecutive items go into each transaction. */
+/**
+ * Divides a list of items among transactions, in order, and returns the number of items in each. An item is the results of one
+ * record or of one source. It is never split, so one that exceeds the limits gets a transaction of its own.
+ */
 function countsThatFit(items, maxItems) {
     const counts = [];
     let size = new TransactionSize();

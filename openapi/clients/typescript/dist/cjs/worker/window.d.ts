@@ -4,14 +4,18 @@ export interface Taken {
     offset: number;
     key: string | number | undefined;
     failures: number;
-    /** True if it was the newest untried record. The next such records will then come from the offsets before it. */
+    /**
+     * True if `take` chose the newest untried record instead of the oldest. It then works backwards, so the caller should fetch the
+     * records before this one, and not those after it.
+     */
     newest: boolean;
 }
 export declare class Window {
     #private;
     /**
-     * `first` and `done` are a claim's first offset and done ranges. The window stays one below the server's limit `maxRanges`, so
-     * that every commit fits.
+     * `first` is the offset at which the claim starts, and `done` has the later offsets that are already done. `maxRanges` is the
+     * server's limit on done ranges. The capacity is one less, so that every commit fits: at most one done range follows each run,
+     * and a dead letter for the oldest record can add one more.
      */
     constructor(first: number, done: Range[], maxRanges: number);
     /** The offset at which reading continues. It is never one that is done. */
@@ -39,12 +43,16 @@ export declare class Window {
     add(offset: number, key: string | number | undefined): boolean;
     /** Notes that reading has reached an offset. Every earlier offset that was not added counts as done. */
     pass(offset: number): void;
-    /** Like `pass`, but returns how many of the offsets that it passes were not done yet. */
+    /**
+     * Like `pass`, but returns how many of the offsets that it passes were not done yet. The caller reports those as deleted by
+     * retention.
+     */
     skip(offset: number): number;
     canTake(mayRetry: boolean): boolean;
     /**
-     * Starts a record. Retries go first, followed by untried records, oldest first. While the window is wary, it alternates between
-     * the oldest and the newest untried record. While it is braked, the newest untried record goes before all others.
+     * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
+     * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
+     * the newest untried record goes before all others.
      */
     take(mayRetry: boolean): Taken | undefined;
     /** Counts a failed attempt, and delays the record until `wake` is called. It ignores a record that is not in flight. */
@@ -69,6 +77,7 @@ export declare class Window {
      * has filled the window, from blocking all other keys.
      */
     sheds(offset: number): boolean;
+    /** Closes the circuit breaker. */
     unbrake(): void;
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
     progress(): Progress;

@@ -1,23 +1,33 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Window = void 0;
-// A window tracks the open records of one partition: those that have been read, and are not finished. It decides which of them
-// may be handled concurrently, and which offsets can be committed. It has no clock, makes no request, and keeps no content.
+// A window tracks the "open" records of one partition of a concurrent worker: those that have been read, and are not finished. It
+// decides which of them may be handled concurrently, and which offsets can be committed. It has no clock, makes no request, and
+// keeps no content. `PoolPartition` (pool_partition.ts) drives it.
+//
+// A record is opened by `add`. It is "queued" while an earlier open record has the same key, and then "ready". `take` puts it "in
+// flight". From there, `finish` ends it, or `fail` makes it "delayed" until `wake` makes it ready again. A record that has never
+// failed is "untried".
+//
+// The window stores "runs" of consecutive records with the same key. A bulk import for one key therefore takes one entry, and
+// reading can continue to other keys.
 //
 // It is a port of the Go package store/window, which gives the reasons for its rules, and passes the same test cases.
 const ranges_js_1 = require("./ranges.js");
-/** How far beyond its `nextOffset` a position can store offsets. */
+/** The server accepts a done offset only if it is less than this far beyond the committed position. */
 const maxAhead = 1_000_000;
 /** The window's circuit breaker opens when this many first attempts have failed since the last success. It is then `braked`. */
 const brakeAfter = 10;
 /** After a first attempt has failed, the window is `wary` until this many first attempts have succeeded. */
 const waryFor = 10;
 class Window {
+    /** The window's capacity. Each run and each range in `#ahead` counts as one. */
     #size;
     /** The runs in offset order, which is the order in which they are added. */
     #runs = new Set();
     #byFirst = new Map();
     #keys = new Map();
+    /** The run with the lowest open offset. */
     #lowest;
     /** An iterator over the runs after the lowest. It is kept, because a new iterator would have to skip all deleted entries. */
     #higher = this.#runs.values();
@@ -26,7 +36,7 @@ class Window {
     #failing = 0;
     /** The next offset to read. Every offset before it is open or done. */
     #next = 0;
-    /** The ranges that were done before the claim, and that reading has not reached yet. */
+    /** The ranges of offsets that were already done when the partition was claimed, and that reading has not reached yet. */
     #ahead;
     /** True if no run has been opened since reading passed one of those ranges. */
     #afterGap = false;
@@ -42,8 +52,9 @@ class Window {
     #wary = 0;
     #tookNewest = false;
     /**
-     * `first` and `done` are a claim's first offset and done ranges. The window stays one below the server's limit `maxRanges`, so
-     * that every commit fits.
+     * `first` is the offset at which the claim starts, and `done` has the later offsets that are already done. `maxRanges` is the
+     * server's limit on done ranges. The capacity is one less, so that every commit fits: at most one done range follows each run,
+     * and a dead letter for the oldest record can add one more.
      */
     constructor(first, done, maxRanges) {
         this.#size = maxRanges - 1;
@@ -114,7 +125,10 @@ class Window {
             this.#afterGap = true;
         }
     }
-    /** Like `pass`, but returns how many of the offsets that it passes were not done yet. */
+    /**
+     * Like `pass`, but returns how many of the offsets that it passes were not done yet. The caller reports those as deleted by
+     * retention.
+     */
     skip(offset) {
         if (offset <= this.#next)
             return 0;
@@ -127,8 +141,9 @@ class Window {
         return this.#untried.length > 0 || (mayRetry && this.#retries.length > 0);
     }
     /**
-     * Starts a record. Retries go first, followed by untried records, oldest first. While the window is wary, it alternates between
-     * the oldest and the newest untried record. While it is braked, the newest untried record goes before all others.
+     * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
+     * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
+     * the newest untried record goes before all others.
      */
     take(mayRetry) {
         let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
@@ -215,6 +230,7 @@ class Window {
     sheds(offset) {
         return this.isHopeless(offset) && this.room === 0;
     }
+    /** Closes the circuit breaker. */
     unbrake() {
         this.#failed = 0;
     }
@@ -296,8 +312,8 @@ class Window {
         return (0, ranges_js_1.search)(this.#readyQueueFor(run), (other) => (other.failures - run.failures || other.first - run.first) >= 0);
     }
     /**
-     * How many more runs fit. One always fits after one of the claim's done ranges, or a restart could leave no space to read past
-     * failing records.
+     * How many more runs fit. One always fits if no record is open, or directly after a range from `#ahead`. After a restart, those
+     * ranges may fill the whole window, and the unfinished records between them must still be read.
      */
     get #free() {
         return Math.max(this.#size - this.#runs.size - this.#ahead.length, !this.#lowest || this.#afterGap ? 1 : 0);
