@@ -1,4 +1,7 @@
-"""Finds out whether a handler has failed because of its producer, and so would fail for any other record too."""
+"""Finds out whether a worker's handler has failed because the producer that it writes with is fenced or has stopped.
+
+Such a handler would fail for every other record too, so the worker stops instead of making dead letters of them all.
+"""
 
 from __future__ import annotations
 

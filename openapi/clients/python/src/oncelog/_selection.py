@@ -7,7 +7,8 @@ from typing import NamedTuple
 
 from ._server import invalid
 
-#: The texts that each place may have, or conditions of the form "PLACE=TEXT".
+#: The texts that each place may have, or conditions of the form "PLACE=TEXT". A place selects a part of a record, such
+#: as "body:/type".
 Where = Mapping[str, str | Iterable[str]] | Iterable[str] | str
 
 

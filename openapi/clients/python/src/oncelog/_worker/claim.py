@@ -1,4 +1,11 @@
-"""Claims, reads and releases a worker's partitions, and runs the thread that renews their leases."""
+"""Claims, reads and releases a worker's partitions, and runs the thread that renews their leases.
+
+A claim is a request for partitions that have unhandled records. For each, the response grants a lease and brings the
+first page of records. The server identifies a lease by its "member", the name under which the worker has claimed it,
+and its "generation", a number that the server assigns.
+
+A worker "keeps" an idle partition if it holds on to the lease, and waits for more records with a long poll.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +29,8 @@ from .job import Job
 from .lease import REPLACED, PartitionLease, RecordPage
 from .members import MemberNames
 
-# How long a claim or a read may wait for records. Closing a topic wakes no claim, so a worker may learn of it this
-# late.
+# How long a claim may wait for records. Closing a topic does not end a waiting claim, so a worker may need this long to
+# notice it.
 WAIT_MS = 5_000
 
 _TICK = 0.1  # seconds
@@ -33,16 +40,17 @@ class Claims:
     """The leases of one worker. Any thread may call it, but only one claim may be in flight."""
 
     def __init__(self, job: Job, name: str, common: dict[str, Any]) -> None:
+        """`name` is the prefix of the worker's member names. `common` has the fields that are in every claim."""
         self.held: list[PartitionLease] = []
         self.finished = False  # the topic is closed, and the consumer has committed all of it
         self.on_tick: Callable[[], None] = lambda: None  #: is called in another thread, ten times a second
-        # The worker starts with small claims, because a round commits all its pages at once. If a restarted worker
+        # The worker starts with small claims, because a serial worker commits many pages at once. If a restarted worker
         # claimed many partitions, a record that crashes it would make it repeat the calls for all of them each time.
         self.policy = ClaimPolicy(job.takes_release, starts_idle=True, on_gateway=job.is_serial_on_gateway)
         self._job, self._server, self._common = job, job.server, common
         self._lock = threading.RLock()  # guards `held` and the leases' cursors
         self._members = MemberNames(name, self.policy, self._send_release)
-        self._may_have_strays = bool(job.options.member)
+        self._may_have_strays = bool(job.options.member)  # see `_release_strays`; an earlier run had the same names
         self._claiming, self._closed = threading.Event(), threading.Event()
         self._renewer: Future[None] | None = None
         self.commits = Commits(job, self.held, self.policy)
@@ -75,11 +83,18 @@ class Claims:
         return bool(lease.cursor and self._renewer) and self.policy.keeps_idle_partitions(time.monotonic())
 
     def blocks_releases(self, lease: PartitionLease) -> bool:
-        """Tells whether other partitions can only be released together with this one, as on a downgraded server."""
+        """Tells whether other partitions can only be released together with this one.
+
+        That happens if one claim has brought several leases, and the server has since been downgraded to a release that
+        can only end all leases of a member at once.
+        """
         return lease.is_shared and not self.policy.releases_by_generation
 
     def claim(self, limit: int, wait_ms: int, free_permits: int = 1) -> list[RecordPage]:
-        """Waits for partitions with records. Returns nothing if there is none in time, or the worker has stopped."""
+        """Waits for partitions with records. Returns nothing if there is none in time, or the worker has stopped.
+
+        `limit` is the most records to fetch, and `free_permits` is how many handler calls the worker could start now.
+        """
         member, began = self._members.claimant(), time.monotonic()
         # If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the topic's
         # end has moved, and starting there would skip records. So only the first claim uses a start relative to the
@@ -114,7 +129,8 @@ class Claims:
 
     def _try_claim(self, body: dict[str, Any], free_permits: int) -> tuple[Any, int]:
         self._claiming.clear()
-        self.commits.renew_overdue()  # on a server without `keep`, the claim would take over expired leases
+        # An old server cannot be told which leases to keep, so the claim would take over the worker's expired ones.
+        self.commits.renew_overdue()
         try:
             if self._may_have_strays:
                 self._may_have_strays = False
@@ -127,7 +143,7 @@ class Claims:
             raise
 
     def _send_claim(self, body: dict[str, Any], free_permits: int) -> tuple[Any, int]:
-        """Sends a claim with the queued releases. If it fails, they are sent again alone.
+        """Sends a claim that also carries the queued releases. If it fails, they get a request of their own.
 
         Returns the response, and how many records the claim has asked for.
         """
@@ -140,7 +156,8 @@ class Claims:
         if ended := self._members.take_ended():
             request["release"] = ended
         if self._job.takes_positions:
-            # A lease can expire while the claim is in flight. Claiming it again would repeat its uncommitted calls.
+            # `keep` lists the leases that the claim must leave alone. One of them can expire while the claim is in
+            # flight, and claiming it again would repeat its uncommitted calls.
             request["keep"] = [lease.generation for lease in list(self.held) if not lease.lost]
 
         self._members.note_claim_sent()
@@ -154,7 +171,9 @@ class Claims:
         return response, limit
 
     def _release_strays(self) -> None:
-        """Releases stray leases, which this worker's names hold without its knowledge, or it would wait for them.
+        """Releases stray leases, which the server has under this worker's member names, but the worker does not know.
+
+        Otherwise their partitions would not be handled until those leases expire.
 
         Strays come from an earlier run, from a duplicate of a claim that arrived late, or from a server that has
         restarted with an older disk.
@@ -202,6 +221,7 @@ class Claims:
         first = records[0]["offset"] if records else end
         self.report_trimmed(partition, grant["trimmed"])
 
+        # `done` lists later offsets that are finished already. The page stops before those, so more records may follow.
         ttl, done = self._job.options.lease, grant.get("done", "")
         lease = PartitionLease(member, partition, generation, ttl, grant.get("cursor"), end, done, first, is_shared)
         return RecordPage(lease, records, end, is_last=not may_be_cut and not done)
@@ -218,6 +238,7 @@ class Claims:
             return bool(lease.lost) or self._job.stopped()
 
         def attempt() -> Any:
+            # With `within`, the server refuses the read if a rollback has lost records that the worker has read.
             within = {"within": lease.cursor} if lease.cursor else {}
             return self._server.attempt("GET", url, "records", params=query | within, timeout=timeout)
 

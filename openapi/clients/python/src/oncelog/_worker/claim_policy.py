@@ -4,6 +4,10 @@ A claim costs the server a durable write. With few partitions, a worker therefor
 long poll. With many busy partitions, that would cost about one request for each record. It is then cheaper to release
 them all, and let one claim bring the next records of all of them.
 
+A "page" is the records of one partition that a claim or a read has brought. A "write" is a commit or a transaction,
+whose duration also shows what a claim costs. A "permit" is the right to run one call of the handler; a worker has as
+many as its `concurrency`. All times are in seconds, and `now` comes from a monotonic clock.
+
 The Go and TypeScript clients have the same policy, and all three run producer/consumer/testdata/claim_policy.json.
 """
 
@@ -22,17 +26,17 @@ _MAX_CLAIMED = 256  # partitions in one claim
 _DEFAULT_CLAIM_BYTES, _MAX_CLAIM_BYTES = 1 << 20, 4 << 20
 # Bounds on the seconds that the handler should need for the pages of one claim.
 _MIN_CLAIMED_WORK, _MAX_CLAIMED_WORK = 0.02, 0.125
-_FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds
+_FAST_PAGE, _FAST_WRITE = 0.002, 0.02  # seconds; below these, the handler and the server's writes count as fast
 # The recent pages soon show a change in the handler's speed, and the remembered ones show occasional slow calls.
 _RECENT_PAGES, _REMEMBERED_PAGES = 16, 256
 # A page counts as at most this slow. Otherwise a few calls that hung would limit claims to one partition.
 _MAX_PAGE_TIME = 1.0  # seconds
-_WRITE_MEMORY = 60.0  # seconds
-_MANY_PAGES_A_SECOND = 100
+_WRITE_MEMORY = 60.0  # seconds for which the duration of a write is remembered
+_MANY_PAGES_A_SECOND = 100  # from this rate on, a fast serial worker may stop keeping idle partitions
 _FEW_PARTITIONS = 2  # long polls on this many partitions take no more requests than claims would
-_NEXT_READ_DELAY = 0.02  # seconds
+_NEXT_READ_DELAY = 0.02  # seconds; see `may_read_next_page`
 _MIN_READ_WAIT, _MAX_READ_WAIT = 1.0, 5.0  # seconds
-_BACKLOG_PAGE = 32  # records
+_BACKLOG_PAGE = 32  # in a full response, a page with this many records suggests that its partition has more
 
 
 class ClaimPolicy:
@@ -53,19 +57,19 @@ class ClaimPolicy:
         self._lock = threading.Lock()
         self._page_times: deque[float] = deque(maxlen=_REMEMBERED_PAGES)  # seconds that the handler took for one page
         self._cached_means: tuple[float, float] | None = None  # of the recent pages, and of all remembered ones
-        self._had_slow_call = False  # since the last claim
+        self._had_slow_call = False  # a page has taken at least BUSY_AFTER since the last claim
         self._writes: deque[tuple[float, float]] = deque()  # the end and the duration of recent writes, both ascending
         # The time and the partition of each of the last pages.
         self._pages: deque[tuple[float, int]] = deque(maxlen=_MANY_PAGES_A_SECOND)
-        self._claimed_at: dict[int, float] = {}  # by partition
+        self._claimed_at: dict[int, float] = {}  # when each partition was last claimed
         self._has_claimed_several = False  # a single claim has brought several partitions
         self._partitions_seen = 0  # the topic has at least this many
         # These are means over the last claim that brought records, and at least 1.
         self._records_per_partition, self._bytes_per_record = 1.0, 1
-        self._keeps_none_until = -math.inf
+        self._keeps_none_until = -math.inf  # until this time, the worker releases each partition that becomes idle
         # The time from which the worker counts as idle, unless a claim brings partitions before then.
         self._idle_at = -math.inf if starts_idle else math.inf
-        self._claimed_since_idle = _MAX_CLAIMED  # partitions
+        self._claimed_since_idle = _MAX_CLAIMED  # how many partitions claims have brought since the worker was idle
         # Whether writes were fast at the time of the last one. `_writes` forgets that during a long idle time.
         self._had_fast_writes = starts_idle
 
@@ -114,6 +118,7 @@ class ClaimPolicy:
             return min(max(2 * self._prompt_bytes, self._min_claim_bytes), _MAX_CLAIM_BYTES)
 
     def is_nearly_full(self, now: float, size: int) -> bool:
+        """Tells whether a claim's response of `size` bytes is so large that the server may have left out records."""
         return size > self.max_bytes(now) / 2
 
     def note_handler_time(self, took: float) -> None:
@@ -202,8 +207,12 @@ class ClaimPolicy:
     def assumes_end(self, now: float, records: int, may_be_cut: bool, ends_response: bool) -> bool:
         """Tells whether a concurrent worker may assume, without a read, that a claimed page ends its partition.
 
-        If that is wrong, a later claim brings the rest. After a short pause, hundreds of small pages fill a response.
-        A read for each would take so long that the next response is full too, and the worker would never catch up.
+        `may_be_cut` says that the server may have left out records, and `ends_response` that this is the last page of
+        the response.
+
+        A wrong guess is safe: a later claim brings the rest. After a short pause, hundreds of small pages fill a
+        response. A read for each would take so long that the next response is full too, and the worker would never
+        catch up.
         """
         suggests_backlog = may_be_cut and (ends_response or records >= _BACKLOG_PAGE)
         return not suggests_backlog and not self.keeps_idle_partitions(now)

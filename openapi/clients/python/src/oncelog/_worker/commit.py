@@ -1,4 +1,7 @@
-"""A worker's commits and renewals.
+"""Sends a worker's commits, and the transactions that store results or dead letters together with a commit.
+
+A commit stores a partition's position, and any later offsets that are "done" already. It also renews the lease, so a
+renewal is a commit of the unchanged position. The server "fences" a lease that has ended, by refusing its commits.
 
 A write takes as long for many partitions as for one, so they share a request. If the server refuses it because of one
 partition, the others are sent again without that one. A worker has one commit in flight at a time.
@@ -74,7 +77,7 @@ class Commits:
                 self._attempt_commit(self._renewals())
 
     def _renewals(self, age: float = _PIGGYBACK_AT) -> dict[PartitionLease, Progress]:
-        """Returns a commit of the unchanged position for each lease that is older than `age`. That renews it."""
+        """Returns a renewal for each lease of whose duration more than the fraction `age` has passed."""
         return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
 
     def _attempt_commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
@@ -99,6 +102,7 @@ class Commits:
             del waiting[:MAX_COMMITS]
 
     def _handle_refusal(self, lease: PartitionLease, reached: Progress, error: Error) -> None:
+        """Falls back to committing only the position, marks the lease as lost, or raises the error."""
         if reached.done and error.code == "invalid-argument":  # the server has no space for the ranges
             self._attempt_commit({lease: Progress(reached.position)})
         elif reached == Progress(lease.position) or error.code in REPLACED:
@@ -131,6 +135,8 @@ class Commits:
 
     def commit_results(self, results: Mapping[PartitionLease, tuple[int, Sequence[Outgoing]]]) -> None:
         """Stores the results of leases, and commits their positions, in one transaction.
+
+        `results` has the new position of each lease, and the records that its calls have sent with `tx.send`.
 
         A lease that is fenced is left out, and its `lost` is set. Any other refusal is raised, and nothing is stored.
         """
@@ -183,6 +189,7 @@ class Commits:
         return stored
 
     def _store_together(self, lease: PartitionLease, dead_letters: list[DeadLetter]) -> bool:
+        """Tries one transaction for several dead letters. If it returns False, the caller stores them one by one."""
         try:
             self._send_dead_letters(
                 lease, {dead_letter.offset: dead_letter.variants[0] for dead_letter in dead_letters}
@@ -253,6 +260,7 @@ def blamed_commit(error: Error) -> int | None:
 
 
 def _confirm(lease: PartitionLease, reached: Progress, began: float) -> None:
+    """Notes in the lease that the server has accepted a commit, which was sent at the time `began`."""
     lease.position, lease.renewed = reached.position, began
     if reached.done:
         lease.confirmed = frozenset(reached.done)
@@ -288,6 +296,7 @@ def _is_refusal(error: Error) -> bool:
     A 413 after a lost request does not count. The lost request may still arrive, so sending a part of it again could
     store those results twice.
     """
+    # "foreign-answer" means that something other than oncelog has responded, such as a proxy.
     is_blocked = error.code == "foreign-answer" and error.problem["status"] != 413
     return not error.retryable and (error.outcome == "not-applied" or is_blocked)
 

@@ -1,4 +1,4 @@
-"""A dead letter is what a worker stores in the dead-letter topic when it gives up on a record."""
+"""Builds dead letters, which a worker stores in the dead-letter topic when it gives up on a record."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ class DeadLetter:
     offset: int  # the offset of the original record
     variants: list[Outgoing]  # see `dead_letter_variants`
     origin: str  # the topic, partition and offset of its record
-    attempts: int
-    reason: str
+    attempts: int  # how many attempts at the record have failed
+    reason: str  # the error of the last attempt
 
     def log_stored(self) -> None:
         message = "%s: the record has become a dead letter in the topic %s after attempt %d: %s"

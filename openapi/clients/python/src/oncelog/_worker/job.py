@@ -1,4 +1,8 @@
-"""One call of `work` or `transform`: its options, how its handler is called, and what a failure leads to."""
+"""A job is one call of `work` or `transform`, and has one or more workers.
+
+This module has what they share: the options, the code that calls the handler, and the decision whether a failed record
+is retried or becomes a dead letter. The "results" of a record are what a transform's handler sends with `tx.send`.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +33,8 @@ from .page_limits import PageLimits
 
 _T = TypeVar("_T")
 
-# A serial worker's round ends after this many seconds, or bytes of results. Its calls are then committed, and other
-# partitions get the handler.
+# A round is a serial worker's handler calls between two commits. It ends after this many seconds, or bytes of results.
+# Its calls are then committed, and other partitions get the handler.
 MAX_ROUND_TIME, MAX_ROUND_BYTES = 1.0, 256 << 10
 _MAX_DELAY = 60.0  # the most seconds between two attempts, unless `retry_delay` is longer
 MAX_CONCURRENCY = 256
@@ -107,7 +111,7 @@ class Job:
     transactional: bool  # the handler also takes a Transaction
     options: Options
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
-    halted: bool = False
+    halted: bool = False  # stops all workers as `options.stop` does, but is set by the client itself
     max_ranges: int = 500  # the most ranges of finished offsets that the server stores with a position
     takes_several_dead_letters: bool = False  # the server lists dead letters even if one transaction has several
     takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
@@ -120,7 +124,7 @@ class Job:
     _caller_exception: BaseException | None = field(default_factory=lambda: sys.exc_info()[1])
     _requests: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-worker", _MAX_REQUESTS))
     _handlers: ThreadPool = field(default_factory=lambda: ThreadPool("oncelog-handler", MAX_CONCURRENCY))
-    _stopped_at: float = math.inf
+    _stopped_at: float = math.inf  # when `stopped` first noticed the stop
     _last_call: float = -math.inf  # when the last call of the handler ended
 
     @property
@@ -168,7 +172,10 @@ class Job:
         return None if self.halted and isinstance(batch.failure, CancelledError) else batch.failure
 
     async def _call_handler(self, batch: HandlerBatch, end: float) -> None:
-        """Is a coroutine so that asyncio can run a whole batch on its loop, with only one switch between threads."""
+        """Calls the handler for the batch's records in order, and notes the results or the failure in the batch.
+
+        It is a coroutine so that asyncio can run a whole batch on its loop, with only one switch between threads.
+        """
         lease, began = batch.page.lease, time.monotonic()
         for record in decode(batch.page.records, lease.partition, self.options.raw):
             if lease.lost or self.stopped():
@@ -200,7 +207,9 @@ class Job:
     def count_failure(
         self, lease: PartitionLease, record: Stored, attempt: int, failure: BaseException, is_hopeless: bool = False
     ) -> float | None:
-        """Logs a failed attempt. Returns the delay before the next, or None if it was the last.
+        """Logs a failed attempt. Returns the seconds until the next, or None if the record must become a dead letter.
+
+        With `is_hopeless` and a dead-letter topic, this attempt is the last, even before `max_attempts`.
 
         If the handler's producer is fenced or has stopped, it raises that error, because every healthy record would
         become a dead letter too. It allows one retry, for a handler that makes a new producer for each call.

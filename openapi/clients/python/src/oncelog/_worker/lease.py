@@ -20,15 +20,15 @@ REPLACED = ("position-lost", "unknown-topic", "topic-deleting", "unknown-partiti
 class PartitionLease:
     """A worker's exclusive right to handle a partition and to commit there, until the lease expires."""
 
-    member: str
+    member: str  # the name under which the worker has claimed the partition; see members.py
     partition: int
-    generation: int
-    ttl: float  # seconds
+    generation: int  # the server's number for this lease, which commits and releases name
+    ttl: float  # seconds for which the lease lasts after each renewal
     # The cursor of the furthest read, with which the server notices lost records. Servers before 0.8 give none.
     cursor: str | None
     read_to: int  # the offset at which that read ended
     done: str  # the ranges after the position that were already done when the partition was claimed
-    position: int  # the last position that the server has confirmed
+    position: int  # the committed offset, as the server has last confirmed it; all earlier records are done
     is_shared: bool = False  # its claim got other leases too, under the same member name
     # An offset finished by the last transaction that stored results or dead letters. Every commit carries it, so that
     # the server fences the lease if a rollback has lost that transaction.
@@ -42,6 +42,7 @@ class PartitionLease:
         return (time.monotonic() - self.renewed) / self.ttl
 
     def is_overdue(self) -> bool:
+        """Tells whether the lease has gone without a renewal for so long that it may expire, or has expired."""
         return not self.lost and self.age() > 2 / 3
 
 
@@ -58,6 +59,7 @@ class RecordPage:
     arrived: float = field(default_factory=lambda: time.monotonic())
 
     def is_fresh(self) -> bool:
+        """Tells whether the handler may get these records without another read. See MAX_PAGE_AGE."""
         return time.monotonic() < self.arrived + MAX_PAGE_AGE
 
     def position(self, done: int) -> int:

@@ -1,4 +1,9 @@
-"""The member names under which a worker claims, and the requests that end their leases."""
+"""The member names under which a worker claims, and the requests that end their leases.
+
+Each claim names a "member", which the server records as the holder of the leases that it grants. Each lease also gets a
+"generation", a number that identifies it. A worker uses several member names, WORKER.0, WORKER.1 and so on, so that it
+can claim more partitions without losing those that it has.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +63,10 @@ class MemberNames:
             self._lease_counts[member], self._claimant = leases, None
 
     def note_ended(self, lease: PartitionLease, was_fenced: bool) -> None:
-        """Queues the release of a lease, for the next claim or for `release_ended`."""
+        """Queues the release of a lease, for the next claim or for `release_ended`.
+
+        `was_fenced` says that the lease was lost. Its name is then released too, once its other leases have ended.
+        """
         with self._lock:
             self._ended.append(lease.generation)
             if was_fenced:
@@ -89,7 +97,7 @@ class MemberNames:
             return []
 
     def release_ended(self, unconfirmed: Iterable[int] = ()) -> None:
-        """Releases the queued leases in the background."""
+        """Releases the queued leases in the background. `unconfirmed` adds the generations from a failed claim."""
         with self._lock:
             self._ended += unconfirmed
             if not self._policy.releases_by_generation:
@@ -141,6 +149,7 @@ class MemberNames:
             self._retire(member)
 
     def _retire(self, member: str) -> Future[None]:
+        """Releases all leases of a name in the background, and removes it from the names that later claims reuse."""
         if member in self._unused:
             self._unused.remove(member)
         return self._requests.run(partial(self._release_name, member))

@@ -1,7 +1,8 @@
 """Shortens the pages of partitions whose results the server has refused.
 
-Results are stored in order, so the calls after a refused result have to be repeated. If a backlog has many such
-results, as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.
+Results are the records that a transform's handler sends with `tx.send`. They are stored in order, so the handler calls
+after a refused result have to be repeated. If a backlog has many such results, as for a tenant whose topic was deleted,
+each of them would otherwise waste a whole page of calls.
 """
 
 from __future__ import annotations

@@ -3,8 +3,12 @@
 One thread makes all decisions, and never waits for the server or a handler. Requests and calls run elsewhere, and
 report back through its inbox.
 
-The worker has `concurrency` permits, and each call of the handler needs one. To hand a busy partition over, the worker
-drains it: it starts no more calls there, commits the running ones when they end, and then releases the partition.
+The worker has `concurrency` permits, and each call of the handler needs one. Each partition has a `window`, which
+tracks the records that have been read and are not finished. A partition is "idle" if it has no such record, and none
+to read. The worker may "keep" an idle partition, which means that it holds on to the lease and waits for more records.
+
+To hand a busy partition over, the worker "drains" it: it starts no more calls there, commits the running ones when they
+end, and then releases the partition. It normally does so only after it has worked there for a "time slice".
 """
 
 from __future__ import annotations
@@ -34,12 +38,12 @@ from .window import may_retry
 _T = TypeVar("_T")
 
 _TIME_SLICE = 10.0  # seconds after which a busy partition may be drained, for other partitions and programs
-_MIN_DRAIN = 1.0  # seconds
+_MIN_DRAIN = 1.0  # seconds; a call that has run for less than this is never too slow for a drain to wait for it
 _COMMIT_PAUSE = 0.1  # seconds between two commits, in which a gateway to Kafka can serve claims
 _BUSY_CLAIM_WAIT_MS = 1_000  # a claim that waits longer could bring a partition when no permit is free any more
 _BRIEF_CALL = 0.02  # seconds; commits do not wait for a call that has taken longer
 _MAX_FULL_STEP_DELAY = 0.125  # seconds for which brief calls may delay commits, reads and claims
-_TIMED_CALLS = 32
+_TIMED_CALLS = 32  # how many of the last calls decide what a call's usual duration is
 _MAX_PAGE = 1_000  # records
 
 # Two calls with the same ordering key must not run at once. It is a partition with a record key, or with the offset of
@@ -66,12 +70,12 @@ class PoolDispatcher:
         self._inbox: queue.SimpleQueue[Callable[[], None]] = queue.SimpleQueue()
         self._page_size = min(job.options.max_records, _MAX_PAGE)
         self._claiming, self._claimed_at, self._claim_had_work = False, 0.0, False
-        self._committing: list[PoolPartition] = []
-        self._commit_at = 0.0
-        self._last_call = time.monotonic()
+        self._committing: list[PoolPartition] = []  # the partitions of the commit that is in flight
+        self._commit_at = 0.0  # the earliest time for the next commit, unless it is urgent
+        self._last_call = time.monotonic()  # when a call last began or ended
         self._last_full_step = -math.inf  # when a step last went on to commits, reads and claims
         self._full_since = math.inf  # since when a ready record has been waiting for a permit
-        self._spared_at = -math.inf  # when a drain last began before the end of its partition's time slice
+        self._spared_at = -math.inf  # when a drain last began because of `_can_spare`
         self._error: BaseException | None = None
 
     def run(self) -> None:
@@ -101,6 +105,7 @@ class PoolDispatcher:
         future.add_done_callback(lambda _: self._inbox.put(partial(then, future)))
 
     def _step(self) -> None:
+        """Makes one pass of decisions: it drains and releases partitions, starts calls, reads, commits and claims."""
         if self._claims.is_over():
             self._job.halted = True
 
@@ -152,6 +157,7 @@ class PoolDispatcher:
             partition.draining_since = now
             partition.awaiting_content.clear()
         elif partition.is_idle():
+            # An idle partition is released, unless the worker wants to keep it and no drain has begun.
             partition.draining_since = None if partition.draining_since is None and self._keeps(partition, now) else now
         elif partition.lease.is_shared and self._drains_early(partition, now):
             partition.draining_since = now
@@ -161,6 +167,7 @@ class PoolDispatcher:
             elif self._can_spare(partition, now) and self._may_drain(partition, now):
                 partition.draining_since = self._spared_at = now
         elif (partition.permits() or partition.window.failing) and not self._may_drain(partition, now):
+            # The drain is cancelled, and the partition gets a new time slice.
             partition.draining_since, partition.slice_began = None, now
 
         has_unfinished_work = partition.permits() or partition.dead_letters or partition.changed
@@ -202,6 +209,8 @@ class PoolDispatcher:
         if idle.closed or not self._claims.may_keep(idle.lease):
             return False
 
+        # Keeping a partition saves a claim when its next record arrives. A worker that has had no call for a long time,
+        # or whose records are waiting for permits, leaves it to others.
         is_wanted = now < self._last_call + KEEP_TIME and now < self._full_since + BUSY_AFTER
         is_spare = len(self._partitions) > MAX_KEPT and sum(map(PoolPartition.is_idle, self._partitions)) > MAX_KEPT
         if is_spare:  # of too many idle partitions, the one that was claimed last is released
@@ -216,8 +225,8 @@ class PoolDispatcher:
         waits for a slow call. A partition that has records and no holder is claimed within one time slice, and then
         counts as other work.
 
-        A partition with a failing record, or with a long run of one key, is not drained. Its next holder would have to
-        count the attempts, or read the run, from the start.
+        A partition with a failing record is not drained, because its next holder would count the attempts from zero.
+        Nor is one in which the worker is reading past many records of one key, which that holder would have to reread.
         """
         if partition.window.failing or partition.is_reading_past_a_run():
             return False
@@ -290,7 +299,7 @@ class PoolDispatcher:
         self._when_done(self._job.start(partial(self._claims.claim, self._page_size, wait_ms, free_permits)), claimed)
 
     def _read(self, partition: PoolPartition, has_permit: bool) -> None:
-        """Starts the reads that a partition needs: its next page, and refetches of records that are not cached."""
+        """Starts the reads that a partition needs: its next page, and records that have left the cache too early."""
 
         def add_next_page(future: Future[RecordPage | None]) -> None:
             partition.is_reading_next_page = False
@@ -316,6 +325,7 @@ class PoolDispatcher:
             self._when_done(start(wanted.start, len(wanted), 0), partial(add_refetched_page, wanted))
 
     def _page_of(self, partition: PoolPartition, read: Future[RecordPage | None]) -> RecordPage | None:
+        """Returns the page of a finished read, if it is still of use. It also handles a read of trimmed records."""
         page = read.result() if partition in self._partitions else None
         if page and page.earliest is not None:
             self._claims.report_trimmed(partition.lease.partition, partition.trim(page.earliest))
@@ -338,6 +348,7 @@ class PoolDispatcher:
     def _on_call_ended(
         self, partition: PoolPartition, ordering_key: _OrderingKey, batch: HandlerBatch, running: Future[None]
     ) -> None:
+        """Finishes the record if its call has succeeded. After a failure, it schedules a retry or a dead letter."""
         [record], job, window = batch.page.records, self._job, partition.window
         offset, self._last_call = record["offset"], time.monotonic()
         self._durations.append(self._last_call - partition.calls.pop(offset))

@@ -1,4 +1,11 @@
-"""Decides what a worker with `concurrency` reads, starts and commits next in one partition. It makes no requests."""
+"""Decides what a worker with `concurrency` reads, starts and commits next in one partition. It makes no requests.
+
+The partition's `Window` tracks the records that have been read and are not finished, and chooses the next one. It holds
+only offsets, so the records come from a cache. None is cached for long, because it may be erased while it waits. A
+record that has left the cache is "refetched" when it gets a permit, which is the right to run a call of the handler.
+
+window.py explains the terms "run", "wary" and "braked", and pool.py explains time slices and draining.
+"""
 
 from __future__ import annotations
 
@@ -34,10 +41,10 @@ class PoolPartition:
         self.awaiting_content: dict[int, bool] = {}
         self.dead_letters: dict[int, DeadLetter] = {}  # the dead letters that have yet to be stored, by offset
         self.is_reading_next_page = False
-        self.refetching: list[range] = []
+        self.refetching: list[range] = []  # the offsets of each refetch that is in flight
         self.at_end = False  # the last page has reached the end of the partition
         self.closed = False  # the last page has reached the end, and the topic is closed
-        self.slice_began = time.monotonic()
+        self.slice_began = time.monotonic()  # when the current time slice began
         self.first_call_at = math.inf  # when its first record got a permit
         self.draining_since: float | None = None  # while it is set, no more calls start
         # The progress that was last committed. It is None at first if the claim brought no records, as when they were
@@ -48,12 +55,14 @@ class PoolPartition:
         self._cache: OrderedDict[int, tuple[float, Stored]] = OrderedDict()
         self._retries: list[tuple[float, int, bool]] = []  # a heap of due times, each with an offset and `lifts_brake`
         self._starts = 0  # calls that have started since the last refetch
+        # The earliest times for the next attempt of a braked window and for the next commit, and the last read's time.
         self._braked_until = self._commit_at = self._read_at = -math.inf
         self._add(page)
         if assumes_end:
             self.at_end = self.window.next >= page.end
 
     def permits(self) -> int:
+        """Returns how many of the worker's permits this partition is using."""
         return len(self.calls) + len(self.awaiting_content)
 
     def is_idle(self) -> bool:
@@ -65,6 +74,8 @@ class PoolPartition:
 
     def next_read(self, permits: int, has_permit: bool, max_records: int) -> int:
         """Returns how many records to read next, or 0. In a backlog, it reads until each permit could start a record.
+
+        `permits` is the worker's total, and `has_permit` says that one of them is free.
 
         At the end of the partition, it reads only once no record waits. Otherwise a worker that has fallen behind would
         start a long poll in each of hundreds of partitions, and the cost of those requests would keep it behind.
@@ -124,7 +135,11 @@ class PoolPartition:
         return lost
 
     def _finish_missing(self, first: int, end: int) -> int:
-        """Finishes records that are gone, and counts them. Those that wait behind a running call are found later."""
+        """Finishes the records from `first` up to `end`, which the server no longer has. Returns how many it finished.
+
+        It skips records with a running call or a pending dead letter, and the later records of their runs. A refetch
+        notices that those later ones are gone.
+        """
         gone = 0
         for offset in range(first, min(end, self.window.next)):
             is_in_use = offset in self.calls or offset in self.dead_letters
@@ -179,8 +194,9 @@ class PoolPartition:
     def retry(self, offset: int, delay: float, lifts_brake: bool = False) -> None:
         """Schedules a retry. The record is refetched first, since it may be gone, or the handler may have changed it.
 
-        A braked window tries all untried records, one a second, before any retry. A worker whose producer is fenced
-        stops only at a retry, so without `lifts_brake` it would keep a partition with a backlog for many minutes.
+        With `lifts_brake`, the window stops being braked when the retry is due. That is for a handler whose producer is
+        fenced, which stops the worker only when a retry fails too. A braked window tries all untried records, one a
+        second, before any retry, so such a worker would keep a partition with a backlog for many minutes.
         """
         self._cache.pop(offset, None)
         heappush(self._retries, (time.monotonic() + delay, offset, lifts_brake))

@@ -1,4 +1,4 @@
-"""Ranges of offsets, such as those that a consumer has done after its position."""
+"""Ranges of offsets. A commit uses them to list the records after its position that are finished already."""
 
 from __future__ import annotations
 

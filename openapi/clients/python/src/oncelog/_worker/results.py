@@ -1,4 +1,9 @@
-"""Stores what a serial worker has done in one round, in as few requests as the server's limits allow."""
+"""Stores what a serial worker has done in one round, in as few requests as the server's limits allow.
+
+A "round" is the handler calls between two commits, and a "batch" is its calls for one page of one partition. The
+"results" of a record are what a transform's handler has sent with `tx.send`. They are stored in the same transaction
+that commits the record. Without any results, an ordinary commit is enough.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +80,10 @@ class RoundCommit:
             dead_letter.log_stored()
 
     def _split_at_limits(self, parts: list[_Part]) -> Iterator[list[_Part]]:
-        """Yields transactions that stay within the server's limits. A refused one would fail its health check."""
+        """Yields transactions that stay within the server's limits.
+
+        Halving a refused transaction would work too, but the refusal would make the server's health check fail.
+        """
         records = [record for part in parts for record in part.records()]
         metadata = {topic: self._metadata_of(topic) for topic in {record.topic for record in records}}
         if _fits_however_routed(records, metadata):
@@ -146,6 +154,7 @@ def _fits_however_routed(records: list[Outgoing], metadata: dict[str, TopicMetad
 
 
 def _sizes(results: list[Outgoing], metadata: dict[str, TopicMetadata], source: int) -> _Sizes:
+    """Adds up the bytes of results by destination. `source` is the partition of the record that they came from."""
     sizes = _Sizes()
     for result in results:
         sizes[result.topic, result.route(metadata[result.topic].partitions, lambda: source)] += len(result.json)

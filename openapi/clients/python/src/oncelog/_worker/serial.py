@@ -1,9 +1,11 @@
 """The loop of a worker that handles one record at a time.
 
-It works in rounds. In each, it calls the handler for the pages that have arrived, and commits them all with one
-request. A partition that has caught up is kept if the claim policy allows it, and a thread waits there for its next
-page. A partition with a backlog is released after each round, so that other programs can take it. While the handler is
-slow, all partitions are released after each round.
+It works in "rounds". In each, it calls the handler for the pages of records that have arrived, and commits them all
+with one request. A "batch" is a round's calls for one page. A round is "quick" if it takes less than BUSY_AFTER.
+
+A partition that has caught up is "kept" if the claim policy allows it: the worker holds on to the lease, and a thread
+waits for the next page with a long poll. A partition with a backlog is released after each round, so that other
+programs can take it. After a round that was not quick, partitions are released even if they have caught up.
 
 Pages wait in one queue, whether they come from a claim, a kept partition or a retry, so none can starve the others.
 The thread that calls the handler makes no request itself.
@@ -34,9 +36,9 @@ from .results import RoundCommit
 class _Retry:
     """A record that has failed. Its partition waits for it."""
 
-    page: RecordPage
+    page: RecordPage  # holds only that record
     failures: int
-    due: float
+    due: float  # the monotonic time of the next attempt
 
 
 class SerialDispatcher:
@@ -57,6 +59,7 @@ class SerialDispatcher:
         self._batches: list[HandlerBatch] = []
         self._early_commit: Future[None] | None = None  # commits the batches that came before a slow call
         self._calling_since = self._batch_since = math.inf  # when the handler began this round, and its last batch
+        # When the calls of the last round ended, and whether that round was quick.
         self._last_round, self._was_quick = time.monotonic(), False
         claims.on_tick = self._release_if_busy
 
@@ -79,6 +82,7 @@ class SerialDispatcher:
             self._job.wait(*self._requests, self._early_commit, self._claiming)
 
     def _wait_for(self, *requests: Callable[[], None]) -> None:
+        """Runs the requests in other threads, waits for them, and raises the first error."""
         self._requests = [self._job.start(one) for one in requests]
         if self._job.wait(*self._requests):
             for one in self._requests:
@@ -133,8 +137,9 @@ class SerialDispatcher:
     def _claim_while_quick(self) -> None:
         """Claims one nearly caught-up partition after another, without waiting for a round's commit in between.
 
-        It stops at a claim that brings several partitions. After a crash, the server hands the partitions out in
-        groups. If those groups came together in one round, the same record would crash them all again.
+        It stops at a claim that brings several partitions. After a worker has crashed, the server hands its partitions
+        out in smaller groups, to isolate the record that may have caused the crash. If those groups came together in
+        one round, that record would again keep all of them from being committed.
         """
         while pages := self._claims.claim(self._limit, max(0, math.ceil((self._claim_ends - time.monotonic()) * 1000))):
             with self._lock:
@@ -202,6 +207,7 @@ class SerialDispatcher:
             self._release([page.lease])
 
     def _run_round(self) -> None:
+        """Renews overdue leases and rereads old pages. Then it calls the handler, and commits."""
         if any(page.lease.is_overdue() for page in self._pages.copy()):
             self._wait_for(self._renew)
         self._wait_for(*(partial(self._refetch, page) for page in self._pages.copy() if not page.is_fresh()))

@@ -3,8 +3,18 @@
 It is a port of the Go package store/window, which explains the rules, and passes the same cases. It has no threads,
 clock or I/O, and keeps no content of a record.
 
-A run is a range of consecutive offsets with one record key. A window is wary after a first attempt has failed, and
-braked after many have failed in a row, which works like an open circuit breaker.
+The "window" is the set of "open" records, which have been read and are not finished. An open record is:
+
+- "queued" while an earlier open record has the same key, which preserves the order for each key.
+- "ready" when it may start.
+- "in flight" from `take` until its attempt ends.
+- "delayed" from `fail` or `postpone` until `wake`.
+
+A "run" is a range of consecutive offsets with one record key. The window's size is counted in runs, so that a long run
+does not keep the worker from reading on to other keys.
+
+A window is "wary" after the first attempt at a record has failed, and then also tries its newest records. It is
+"braked" after many first attempts have failed in a row, which works like an open circuit breaker.
 """
 
 from __future__ import annotations
@@ -36,10 +46,10 @@ class _SameKeyRange:
 
     first: int
     last: int
-    key: _PerKeyQueue | None = None
+    key: _PerKeyQueue | None = None  # None if the record has no key
     state: Literal["queued", "ready", "in flight", "delayed"] = "queued"
     failures: int = 0
-    began: int = 0  # the number of its newest attempt
+    began: int = 0  # the number of its newest attempt; the window numbers all attempts in the order of their start
     first_failed: int = 0  # the number of the window's newest attempt when it first failed
 
 
@@ -61,23 +71,28 @@ class Window:
     """The open records of one partition under one lease. A record is open from `add` until `finish` or `give_up`."""
 
     def __init__(self, first: int, done: Iterable[Range], max_ranges: int) -> None:
+        """Starts at the committed offset `first`. `done` has the later offsets that are finished already.
+
+        `max_ranges` is the most ranges of such offsets that the server stores with a commit.
+        """
         self.next = first  #: the next offset to read; every offset before it is open or done
         self.failing = 0  #: how many open records have failed
-        self._size = max_ranges - 1  # at most one range follows each run, and a dead letter may add one
+        # The most runs that fit. A commit has at most one done range after each run, and a dead letter may add one.
+        self._size = max_ranges - 1
         self._done_ahead = deque(done)  # the ranges after `next` that were done when the partition was claimed
         self._after_gap = False  # no run has been opened since reading passed one of those ranges
         self._runs: OrderedDict[_SameKeyRange, None] = OrderedDict()  # ascending
-        self._by_first: dict[int, _SameKeyRange] = {}
-        self._keys: dict[int, _PerKeyQueue] = {}
-        self._records = 0
+        self._by_first: dict[int, _SameKeyRange] = {}  # the runs, by their first offset
+        self._keys: dict[int, _PerKeyQueue] = {}  # by the hash of the record key
+        self._records = 0  # how many records are open
         # The ready records wait in two queues of (failures, offset), both in ascending order.
         self._untried: list[tuple[int, int]] = []
         self._retries: list[tuple[int, int]] = []
         self._attempts = 0  # how many attempts have begun; this also numbers them
-        self._accepted = 0  # the highest number of an accepted attempt
+        self._accepted = 0  # the highest number of an attempt that has succeeded
         self._failed = 0  # first attempts that have failed since the last success
         self._wary = 0  # how many more first attempts must succeed
-        self._took_newest = False
+        self._took_newest = False  # the last untried record that `take` returned was the newest, not the oldest
         self.pass_to(first)
 
     def __len__(self) -> int:
@@ -94,6 +109,7 @@ class Window:
         return self._by_first[offset].failures
 
     def position(self) -> int:
+        """Returns the offset to commit, which is that of the oldest open record, or else the next one to read."""
         return next(iter(self._runs)).first if self._runs else self.next
 
     def unread_before(self, end: int) -> int:
@@ -105,7 +121,11 @@ class Window:
         return self._free() if self._is_in_reach(self.next) else 0
 
     def _free(self) -> int:
-        """Returns how many more runs fit. One always fits after a range that was done, because it replaces it."""
+        """Returns how many more runs fit.
+
+        The window may start out full of done ranges, and the records between them must still be read. So one run always
+        fits when reading has passed such a range, and takes its place.
+        """
         return max(self._size - len(self._runs) - len(self._done_ahead), 1 if self._after_gap or not self._runs else 0)
 
     def _is_in_reach(self, offset: int) -> bool:
@@ -246,6 +266,7 @@ class Window:
         """Tells whether a record that has just failed should become a dead letter without further attempts.
 
         That is so while the window is full, and the record's key has had a dead letter while others have succeeded.
+        Retrying each record of such a key to the end would keep the window full, and so hold up all other keys.
         """
         run = self._by_first.get(offset)
         return bool(run and run.key and 0 < run.key.suspect < self._accepted and not self.room())
