@@ -50,6 +50,7 @@ class TokenOnLoop:
 
 
 async def _in_time(result: Awaitable[object]) -> object:
+    """Awaits the token function's result. After `_TIMEOUT`, it cancels the function and raises TimeoutError."""
     call = asyncio.ensure_future(result)
     try:
         finished, _ = await asyncio.wait([call], timeout=_TIMEOUT)

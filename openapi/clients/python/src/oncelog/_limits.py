@@ -9,9 +9,13 @@ from ._server import Error, Server, Stopped
 
 @dataclass(frozen=True)
 class Limits:
-    capabilities: frozenset[str]
+    """The parts of the response to GET /limits that the client uses."""
+
+    capabilities: frozenset[str]  # the names of the optional features that the server has
+    # A topic whose name begins with one of these is a stream. Its first append creates it, with one partition.
     stream_prefixes: tuple[str, ...]
-    auto_partitions: int
+    auto_partitions: int  # the partition count with which an append creates any other missing topic; 0 if it does not
+    # How many ranges of finished offsets a consumer may have beyond its position in a partition. None before 0.8.
     max_done_ranges: int | None
 
     @staticmethod
@@ -27,7 +31,10 @@ class Limits:
 
     @property
     def is_gateway(self) -> bool:
-        """Only a gateway has "done" without "streams". Every release of a single server with "done" has both."""
+        """Tells whether the server is a gateway, which stores its records in Kafka.
+
+        Only a gateway has the capability "done" without "streams". Any other server that has "done" has both.
+        """
         return "done" in self.capabilities and not self.closes_topics
 
     def require(self, capability: str, feature: str, since: str = "0.5") -> None:

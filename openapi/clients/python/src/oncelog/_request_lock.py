@@ -54,7 +54,10 @@ class RequestLock:
         return response
 
     def _raise_if_overdue(self, deadline: float, earlier: Error | None) -> None:
-        """Raises the holder's error after the deadline. It ignores `earlier`, since the server may have recovered."""
+        """Raises the error of the holder's last attempt, if the deadline has passed.
+
+        `earlier` is the error from before this thread began to wait. It is ignored, as the server may have recovered.
+        """
         failure = self._last_failure
         if failure and failure is not earlier and time.monotonic() >= deadline:
             raise copy.copy(failure)

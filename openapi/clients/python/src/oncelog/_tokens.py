@@ -20,9 +20,11 @@ TokenSource = str | Callable[[], str]  #: the token itself, or, if it can change
 
 _NEEDS_ASYNC_CLIENT = "an asynchronous token function needs AsyncClient"
 
-# A line of a .env file, or its value alone, with a token that the server has made or a JWT.
+# Matches a token that the server has made, or a JWT.
 _KNOWN_TOKEN = r"oncelog_[\w-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+"
+# Matches a line of a .env file that sets such a token, or the line's value alone. Group 2 is the token.
 _ENV_LINE = re.compile(rf"""(?:(?:export\s+)?\w+\s*=\s*)?(["']?)\s*({_KNOWN_TOKEN})\s*\1(?:\s+#.*)?""", re.ASCII)
+# Matches a token that seems to have been copied from a .env file together with a quote, a # or its NAME=.
 _LOOKS_COPIED = re.compile(r"""["'#]|[A-Z_][A-Z0-9_]*=[^=]""")
 
 
@@ -110,7 +112,7 @@ def read_token(token: Token | None) -> str:
     if not re.fullmatch(r"[!-~]*", text):  # httpx would refuse such a header, and show the token in its error
         advice = "if you pass a .env file, the file must set only one token"
         raise ValueError(f"the token contains a space, a line break or a character that is not ASCII; {advice}")
-    if _LOOKS_COPIED.match(text):  # a proxy's token may really look like that
+    if _LOOKS_COPIED.match(text):  # this is only a warning, because a proxy's token may really look like that
         message = "the token begins with a quote, # or NAME=; these characters are sent as part of the token"
         report(logging.WARNING, message)
     return text

@@ -6,7 +6,14 @@ after its predecessor, and recognises a retry by its producer id, epoch and sequ
 - Only the oldest batch is retried. Each later one gets a single attempt in the background, and is retried once it has
   become the oldest.
 - A batch that has been sent gets a new id, epoch or sequence only if it can never be stored under the old ones.
-- After a failure, the partition continues under a higher epoch, so that the server refuses requests that arrive late.
+- After a batch has failed, a producer without a name continues under a higher epoch or a new id. The higher epoch makes
+  the server refuse requests that arrive late. A named producer stops sending to the partition instead (see stop.py).
+
+A named producer gets its id by claiming its name. The claim fences all clients that have claimed the name before, and
+its response has the producer's position in each partition.
+
+A combined request carries the batches of many partitions (see combiner.py). A batch that fails there is retried here.
+producer_id.py explains what a clone is.
 """
 
 from __future__ import annotations
@@ -59,10 +66,11 @@ class _InflightBatch:
     arrived_out_of_order: bool = False  # the server refused that attempt, because it came before its predecessor
     id_changes: int = 0  # how often it has been refused, and sent again under another producer id
     is_half: bool = False  # it is one half of a batch that was refused
-    combined_error: Error | None = None  # the error of a combined request that does not count as an attempt
+    combined_error: Error | None = None  # its combined request failed with this error, perhaps because of another batch
 
     @staticmethod
     def after(failure: CombinedFailure, batch: list[RecordFuture]) -> _InflightBatch:
+        """Returns the pipeline's entry for a batch whose combined request has failed."""
         if not failure.ends_attempt:
             return _InflightBatch(batch, combined_error=failure.error)
 
@@ -74,6 +82,7 @@ class _InflightBatch:
         return sum([len(future.record.json) for future in self.batch])
 
     def was_sent(self) -> bool:
+        """Tells whether an earlier request has carried these records, and so may still store them."""
         return bool(self.background_attempt or self.combined_error) or self.is_half
 
     def has_failed(self) -> bool:
@@ -145,7 +154,11 @@ class BatchSender:
         return True
 
     def _ensure_producer_id(self, queue: PartitionQueue, pipeline: deque[_InflightBatch]) -> bool:
-        """Gives the queue a producer id if it needs one. Returns False if its batches must end under the old id."""
+        """Gives the queue a producer id if it has none, or if its id must be replaced.
+
+        Returns False if the replacement has to wait, because batches that were sent under the old id have no result
+        yet. The caller must then add no batch to the pipeline.
+        """
         if queue.failure:
             raise stopped(queue.failure)
         if queue.producer_id and not self._must_replace(queue.producer_id):
@@ -197,13 +210,14 @@ class BatchSender:
         return self._server.uplink.can_spare(pipeline[-1].size())
 
     def _attempt(self, queue: PartitionQueue, oldest: _InflightBatch) -> Any:
-        """Makes one attempt at the oldest batch. If it has had a background attempt, that one counts instead."""
+        """Makes one attempt at the oldest batch. If it has a background attempt, this waits for that one instead."""
         background_attempt, oldest.background_attempt = oldest.background_attempt, None
         try:
             if background_attempt:
                 return background_attempt.result()
             return self._request(queue, queue.position.next_seq, oldest.batch)()
         except Error as error:
+            # The background attempt may have overtaken its predecessor. That is stored by now, so send the batch again.
             if background_attempt and (error.code, error.outcome) == (GAP, "not-applied"):
                 oldest.arrived_out_of_order = True
                 return self._attempt(queue, oldest)
@@ -212,6 +226,7 @@ class BatchSender:
             raise
 
     def _request(self, queue: PartitionQueue, sequence: int, batch: list[RecordFuture]) -> Callable[[], Any]:
+        """Queues a batch's upload. Returns a function that makes one attempt, and must be called exactly once."""
         assert queue.producer_id
         number = (queue.producer_id.response["pid"], queue.epoch, sequence)
         records = b",".join([future.record.json for future in batch])
@@ -284,7 +299,7 @@ class BatchSender:
         return (stored["epoch"], stored["lastSeq"]) < (queue.epoch, queue.position.next_seq)
 
     def place(self, topic: str, partition: int, deadline: float) -> Place:
-        """Returns the named producer's position in a partition for which it has no queue."""
+        """Returns the named producer's position in a partition according to the server, for when no queue has it."""
         state = self.claimed(deadline)
         if self._has_dropped_queues:
             state = self._server.call("GET", path("producers", str(self._name)), "pid", deadline)
@@ -340,7 +355,9 @@ class BatchSender:
             raise copy.copy(shared) from shared.__cause__
 
     def reserve_id(self, request_id: Callable[[], ProducerId]) -> bool:
-        """Gets a producer id ahead of time. Returns False if none is needed.
+        """Gets the producer id for `send` before any record needs it. Returns False if no request was necessary.
+
+        The IdPool calls this, so that `append` does not use up a quota on ids before `send` has one.
 
         A name is not claimed ahead of time, because that would fence a program that is still sending under it.
         """

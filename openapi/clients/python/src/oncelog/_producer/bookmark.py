@@ -1,4 +1,8 @@
-"""The bookmark that a resuming producer stores with each batch. It has a version, the routing and a checksum.
+"""Formats and parses the bookmarks of a producer with the option `resume` (see resume.py).
+
+A bookmark is a short text that a named producer sends with a batch. The server keeps the latest one for each partition.
+This client's bookmark has a version, the way in which records were routed to partitions, and a checksum of the
+producer's records in the partition so far. With it, the next run can route alike and notice a changed input.
 
     json1 hash=4 crc=1a2b3c4d         keys are hashed over 4 partitions
     json1 partition=2 crc=1a2b3c4d    all records go to partition 2

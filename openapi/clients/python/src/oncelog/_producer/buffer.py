@@ -19,7 +19,8 @@ _MAX_PENDING_RECORDS = 10_000  # `send` blocks while this many records have no r
 class SendBuffer:
     """The pending records of a producer. It shares the producer's lock and its condition, `changed`.
 
-    A record takes up capacity until it has a result. It stays pending until the callbacks of its future have run too.
+    A record takes up capacity until it has a result, which is its acknowledgement or its error. It stays pending until
+    the callbacks of its future have run too. The records themselves wait in the queues of partition_queue.py.
     """
 
     def __init__(self, lock: threading.RLock, changed: threading.Condition, max_bytes: int) -> None:
@@ -41,7 +42,8 @@ class SendBuffer:
     def add(self, future: RecordFuture, record: Outgoing) -> None:
         """Counts a record that has just been queued. The caller holds the lock."""
         self._pending[future] = record.topic
-        # Capacity is taken last. Ctrl-C may then leave too much of it, but never too little, which could block `send`.
+        # The capacity is reduced last. If Ctrl-C interrupts this method, the buffer may then have too much free
+        # capacity. In the opposite order, it could lose capacity permanently, which could block `send`.
         self._free_records -= 1
         self._free_bytes -= len(record.json)
 

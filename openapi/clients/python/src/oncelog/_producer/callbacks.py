@@ -36,9 +36,10 @@ class Callbacks:
 
     def __init__(self, lock: threading.RLock, changed: threading.Condition) -> None:
         self._lock, self._changed = lock, changed
-        # By thread, the queues whose callbacks it is running. It can be several if Python can start no more threads.
+        # Maps a thread's id to the queues whose callbacks it is running. There can be several if Python can start no
+        # more threads, because a callback's `send` then sends its record in the same thread.
         self._blocked_queues: dict[int, tuple[Hashable, ...]] = {}
-        # By queue, the record for which its callback is waiting without a timeout.
+        # Maps a queue to the record for which its callback is waiting without a timeout.
         self._awaited: dict[Hashable, PendingRecord] = {}
 
     @contextmanager

@@ -1,4 +1,8 @@
-"""Delivers the results of records, and makes sure that no error goes unseen."""
+"""Gives the futures of records their results, and makes sure that the program learns of each error.
+
+Besides being in the future, an error is kept for `flush` and `close_topic` to raise, and is logged if no caller is
+waiting for it. Some errors also stop a named producer (see stop.py).
+"""
 
 from __future__ import annotations
 
@@ -56,7 +60,8 @@ class Completer:
         if initialized:
             self.run_callbacks(queue, initialized)
         if unnoticed and isinstance(results, Error):
-            with reporting("later"):  # the thread may have turned logging off for an earlier batch that was muted
+            # The thread may have turned logging off, because its first batch had only the client's own log lines.
+            with reporting("later"):
                 _report_failure(queue.topic, unnoticed, results)
 
     def run_callbacks(self, queue: PartitionQueue, initialized: list[RecordFuture]) -> None:
@@ -87,7 +92,9 @@ class Completer:
         if isinstance(queue, UnroutedRecords):
             queue.leave_error_to_send(batch)
 
-        if error.code in ("topic-closed", "unknown-topic"):  # there is no open topic that `close_topic` should spare
+        # After a failed record, `close_topic` raises the error and leaves the topic open. That is pointless if the
+        # topic is already closed or does not exist.
+        if error.code in ("topic-closed", "unknown-topic"):
             self._errors_for_close_topic.pop(queue.topic, None)
         else:
             # Raising the original elsewhere gives it a traceback, which would keep records in memory.
@@ -96,6 +103,8 @@ class Completer:
         if not raised_by_send:
             self._errors_for_flush.setdefault(queue.topic, error)
 
+        # A failure in UnroutedRecords belongs to no partition, so a named producer stops completely. It may continue
+        # only if `send` raises the error, and the program does not rely on the count of its records.
         state = self._stop_state
         if isinstance(queue, UnroutedRecords) and self._name and (state.counts_records or not raised_by_send):
             queue.failure = queue.failure or error  # later records must not take the failed records' sequence numbers

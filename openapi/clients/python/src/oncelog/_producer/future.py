@@ -23,6 +23,8 @@ class RecordFuture(Future[Ack]):
 
     Initializing a Future costs more than encoding a small record, and most programs never look at theirs. So the base
     class is initialized only when one of its attributes is first used, as by `result`, `wait` or `as_completed`.
+
+    `deadline` is the value of `time.monotonic()` until which the record may be retried.
     """
 
     def __init__(
@@ -30,7 +32,9 @@ class RecordFuture(Future[Ack]):
     ) -> None:
         self.record, self.deadline, self._producer_lock, self._producer_callbacks = record, deadline, lock, callbacks
         self.queue: Hashable = None  # the PartitionQueue that holds the record
-        self.muted = muted  # its error must not be logged, or has been logged already
+        # A muted record's error is not logged. Either the record is one of the client's own log lines, whose failure
+        # would cause another line (see _runtime/logs.py), or it has already been reported as left behind at exit.
+        self.muted = muted
         self.ack_or_error: Ack | Error | None = None  # the result; it is set under the producer's lock
         self.is_initialized = False  # the base class is initialized, so it has to be given the result too
         self.awaited = False  # a caller is waiting for its error, so that need not be logged
@@ -73,7 +77,10 @@ class RecordFuture(Future[Ack]):
 
 
 class _LazyAttribute:
-    """A descriptor for one attribute of Future. Its first use initializes the future, whose attribute then hides it."""
+    """A descriptor that stands in for one instance attribute of Future, and initializes the future at its first use.
+
+    Afterwards, the instance has the real attribute, which takes precedence over this descriptor.
+    """
 
     def __init__(self, name: str) -> None:
         self._name = name

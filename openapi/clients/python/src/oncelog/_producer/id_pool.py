@@ -10,6 +10,8 @@ The server tracks epochs for each partition. An id can therefore serve one call 
 While calls wait for an id, the pool grows by one id at a time. After waiting for a second, a call falls back to a
 random key if no append to its partition has succeeded in that time, if the pool can get no more ids, or if the call's
 deadline is near.
+
+`send` does not use this pool. It has an id of its own (see batches.py). All times here are from `time.monotonic()`.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from .._runtime.threads import start_thread
 from .._server import Error, Server, Stopped
 from .producer_id import NEEDS_NEW_ID, RANDOM_ID, ProducerId
 
-_USUAL_SIZE = 8  # the pool grows beyond it only if calls would otherwise soon need keys
+_USUAL_SIZE = 8  # ids; the pool grows beyond this only if waiting calls are about to fall back to random keys
 _MAX_SIZE = 64
 _MAX_WAIT = 1.0  # seconds for which a call waits for an id while no append to its partition succeeds
 _MAX_WAIT_FRACTION = 0.9  # the part of its time limit for which a call may wait; the rest is for its own requests
@@ -38,7 +40,8 @@ _MAX_EPOCH = 32_766  # Kafka stores an epoch in 16 bits
 _PAUSE_AFTER_REFUSAL = 60.0  # seconds before the client asks for an id again, unless the server names a time
 _PAUSE_AFTER_FAILURE = 0.25  # the same after any other failure
 
-#: Gets an id for `send` with the given function, if `send` needs one. Returns whether it did.
+#: The type of `BatchSender.reserve_id`. If `send` has no producer id yet, it gets one by calling the given function.
+#: It returns whether it has done so.
 ReserveId = Callable[[Callable[[], ProducerId]], bool]
 
 
@@ -57,7 +60,7 @@ class _Call:
 
     began: float
     deadline: float
-    # Take the pool's lock instead of using this in `with`, where Ctrl-C could leave it locked.
+    # Take the pool's lock instead of using this condition in a `with` statement, where Ctrl-C could leave it locked.
     wakeup: threading.Condition
 
     def end_of_wait(self, last_success: float) -> float:
@@ -102,7 +105,8 @@ class IdPool:
         self._is_growing = False
         self._paused_until = 0.0  # no id is requested before this time
         self._last_request_failed = False
-        self._cannot_grow = False  # ids are refused for more than a moment, or the last two requests have failed
+        # True if the server refuses ids for longer than a brief throttling, or if the last two requests have failed.
+        self._cannot_grow = False
         self._refusal: str | None = None  # why the server last refused an id
         self._has_warned = False
         self._lock = threading.RLock()
@@ -170,13 +174,17 @@ class IdPool:
                 queue.waiting[0].wakeup.notify()
 
     def _reserve(self, queue: _Queue, call: _Call) -> tuple[int, int] | None:
-        """Waits for an id that is free in the partition, and returns it with its next epoch, or else None."""
+        """Waits for an id that is free in the partition, and returns it with its next epoch.
+
+        Returns None if the call should fall back to a random key.
+        """
         while True:
             with self._lock:
                 now, is_first = time.monotonic(), queue.waiting[0] is call
                 # If the pool cannot grow, it may never catch up, and each call would wait longer than the one before.
-                # So the wait is then short.
+                # So a call then waits only for `_MAX_WAIT`.
                 wait_until = call.began + _MAX_WAIT if self._cannot_grow else call.end_of_wait(queue.last_success)
+                # An overdue call fails without a request if another call has meanwhile found the server unavailable.
                 if now > call.deadline and queue.last_failure > max(call.began, queue.last_success):
                     detail = f"no answer from {self._server.http.base_url} to the requests before this one"
                     raise Error("unreachable", detail, "not-applied", True)

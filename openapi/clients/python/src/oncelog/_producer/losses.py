@@ -32,5 +32,7 @@ def report_loss(topic: str, partition: int, records: int) -> None:
         "%s, partition %s: the server has lost acknowledged records (at least %d), or the topic was created again; "
         "they are not sent again, and other partitions may be affected too"
     )
-    with reporting("later"):  # even if the refused batch is muted, because it has only the client's own log lines
+    # Logging is off while a thread sends a batch that has only the client's own log lines. This warning concerns
+    # earlier records, so it turns logging on again.
+    with reporting("later"):
         report(logging.WARNING, message, topic, partition, records)

@@ -1,4 +1,8 @@
-"""The queues in which records wait to be sent."""
+"""The queues in which records wait to be sent.
+
+The Router (router.py) creates the queues and chooses one for each record. The Sender (partition_sender.py) takes
+batches from them. A queue also holds the producer id, epoch and sequence number that batches.py uses in its partition.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ _MAX_BATCH = 2_500  # records
 class PartitionQueue:
     """The waiting records of one partition, and the producer's state there.
 
-    The producer's lock guards `waiting`. The fields after `send_lock` are changed only by the holder of that lock.
+    The producer's lock guards `waiting`. The fields after `send_lock` are changed only by the holder of `send_lock`.
     """
 
     topic: str
@@ -44,7 +48,8 @@ class PartitionQueue:
     def batch_length(self) -> int:
         """Returns how many of the waiting records fit into the next batch.
 
-        A batch stays within the topic's limit. If it were refused after a lost response, its outcome would be unknown.
+        A batch stays within the topic's size limit. If the response to an oversized batch were lost and its retry
+        refused, the client could not tell whether it is stored.
         """
         length, size = 0, 0
         for future in islice(self.waiting, _MAX_BATCH):
@@ -86,7 +91,7 @@ class PartitionQueue:
 class UnroutedRecords(PartitionQueue):
     """The records of a topic whose metadata is missing or out of date. They wait here until it has been looked up."""
 
-    began: float = field(default_factory=lambda: time.monotonic())
+    began: float = field(default_factory=lambda: time.monotonic())  # when the first record began to wait
     in_send: set[RecordFuture] = field(default_factory=set)  # records whose `send` is waiting for the lookup
 
     def leave_error_to_send(self, failed: list[RecordFuture]) -> None:

@@ -55,7 +55,11 @@ class Sender:
         self.threads = ThreadPool("oncelog", _MAX_THREADS)  #: one for each busy queue or combined request
 
     def enqueue(self, queue: PartitionQueue, future: RecordFuture) -> None:
-        """Adds a record to a queue. The caller holds the lock, and later calls `threads.run_if_threadless`."""
+        """Adds a record to a queue, and schedules the queue if it was idle. The caller holds the lock.
+
+        After releasing the lock, the caller must call `threads.run_if_threadless`. That sends the record in the
+        caller's own thread if Python could start no other, as while the program exits.
+        """
         if queue not in self._busy:
             self._combiner.note_busy(len(self._busy) + 1)
             self._schedule(queue)
@@ -89,6 +93,7 @@ class Sender:
         return is_candidate and self._combiner.offer(queue, self._start_collector)
 
     def _start_collector(self) -> None:
+        """Starts a thread that collects the batches for one combined request, and sends it."""
         self._start_thread(self._send_combined)
 
     def _start_thread(self, work: Callable[[], None]) -> None:
@@ -126,6 +131,7 @@ class Sender:
             return queue.take(length) if length < len(queue.waiting) else []
 
     def _store(self, queue: PartitionQueue, batch: list[RecordFuture], failure: CombinedFailure | None = None) -> None:
+        """Sends a batch and completes its records. Unrouted records are moved to their partitions' queues instead."""
         with _reporting_for(batch):
             if isinstance(queue, UnroutedRecords):
                 return self._router.route(queue, batch, self.enqueue)
@@ -199,5 +205,8 @@ def _as_sender_thread(work: Callable[[], None]) -> None:
 
 
 def _reporting_for(batch: list[RecordFuture]) -> AbstractContextManager[None]:
-    """Logs nothing about a batch whose records are all muted, such as the client's own log lines."""
+    """Sets how a thread logs while it works on a batch.
+
+    It logs through another thread (see `reporting`). If all records are muted (see `RecordFuture`), it logs nothing.
+    """
     return reporting("never" if all(future.muted for future in batch) else "later")

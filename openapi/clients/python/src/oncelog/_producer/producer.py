@@ -66,7 +66,10 @@ class Producer:
     def prepare(
         self, topic: str, value: Any, key: str | bytes | None, partition: int | None, *rest: Any
     ) -> RecordFuture:
-        """Encodes a record for `send`. If that fails, a producer whose records are counted stops (see stop.py)."""
+        """Encodes a record, and returns the future to pass to `send`.
+
+        If encoding fails, a producer that resumes or has called `place` stops (see stop.py).
+        """
         if not self._has_sent:
             self._has_sent = True
             process_exit.drain_at_exit(self._sender)
@@ -74,7 +77,8 @@ class Producer:
         try:
             encoded = encode(topic, value, key, partition, *rest)
             if self._skipper and partition is not None and not isinstance(partition, Integral):
-                # The record might not be counted together with those that earlier runs have stored in its partition.
+                # The RecordSkipper counts records by partition number. It would take "1" for another partition than 1,
+                # and so would not skip a record that an earlier run has stored.
                 raise invalid(f"the partition must be an integer, not {type(partition).__name__}")
             return RecordFuture(encoded, self._server.deadline(), self._lock, self._callbacks, is_in_log_handler())
         except Exception as error:
@@ -114,6 +118,7 @@ class Producer:
         if unrouted and must_raise:
             router.raise_if_refused(unrouted, future)
 
+        # Normally the process waits for its records when it ends. Where it cannot do that, this call waits instead.
         if not is_sender_thread.get():
             if process_exit.has_begun_last_drain:
                 process_exit.drain(last=True)
@@ -176,7 +181,10 @@ class Producer:
                 self._skipper.cancel_exit_warning()
 
     def _wait_to_close_in_callback(self) -> None:
-        """Leaves the client open if the wait would deadlock, because its records still need the connections."""
+        """Waits for the pending records, when a future's callback has called `close`.
+
+        If the wait would deadlock, it raises and leaves the client open, because the records need its connections.
+        """
         was_closed, self.closed = self.closed, True
         try:
             self._callbacks.wait_for_all(self._buffer.pending())
@@ -196,7 +204,8 @@ class Producer:
         self._topics.forget(topic)
         self._completer.take_error_for_close_topic(topic)
         with self._lock:
-            # This holds even if the topic has no queue, because the claim may list its records from earlier runs.
+            # The response to the name's claim may have positions in this topic from earlier runs. Those are now out of
+            # date, even if this run has no queue for the topic.
             self._batch_sender.note_dropped_queue()
             if self._skipper:
                 self._skipper.forget_topic(topic)

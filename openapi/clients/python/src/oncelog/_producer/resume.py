@@ -3,6 +3,9 @@
 In each partition, the first records of the input are skipped, as many as the server has stored under the name. All
 records go into a running checksum, which each batch saves in its bookmark. The next run compares that checksum with
 its own at the last skipped record, so nothing is sent to a partition whose input has changed.
+
+A run is the lifetime of one client with the option `resume`, and its input is the records that it passes to `send`, in
+order. A bookmark is a short text that the server stores with a batch (see bookmark.py).
 """
 
 from __future__ import annotations
@@ -36,7 +39,7 @@ class _ResumedPartition:
     stored: int = 0  # the number of records from earlier runs
     bookmark: Bookmark | None = None  # the last bookmark of earlier runs, if this client can read it
     epoch: int = -1  # the epoch of the last stored batch, which identifies the run that stored it
-    why_uncheckable: str | None = None
+    why_uncheckable: str | None = None  # why the stored records cannot be compared with the input, for an error message
     seen: int = 0  # the number of records that this run has been given
     checksum: int = 0  # the checksum of those records
 
@@ -48,13 +51,18 @@ class _ResumedTopic:
     metadata: TopicMetadata
     routing: Routing
     partitions: dict[int, _ResumedPartition]
-    # A partition whose records show that earlier runs may have routed keys differently.
+    # A partition whose records show that earlier runs may have routed keys differently. If there is one, a record that
+    # has a key but no explicit partition is refused.
     partition_with_unknown_routing: int | None
-    has_warned: bool = False
+    has_warned: bool = False  # the warning that keys go to only some of the partitions has been logged
 
 
 class RecordSkipper:
-    """Routes the records of one run, and decides which of them are stored already."""
+    """Routes the records of one run, and decides which of them are stored already.
+
+    `claim` claims the producer's name by a deadline, and returns the server's response. `checked` is False for
+    `resume="unchecked"`, which skips records without comparing checksums.
+    """
 
     def __init__(self, server: Server, name: str, claim: Callable[[float], dict[str, Any]], checked: bool) -> None:
         self._server, self._name, self._claim, self._checked = server, name, claim, checked
@@ -63,7 +71,7 @@ class RecordSkipper:
         self._server_has_bookmarks = False
         self._partitions: dict[str, dict[int, _ResumedPartition]] = {}  # by topic, including those of earlier runs only
         self._topics: dict[str, _ResumedTopic] = {}
-        self._mismatch: Error | None = None
+        self._mismatch: Error | None = None  # why the input was refused; all later records get this error too
         self._has_input = False
         self._has_warned_of_unreached = False
 
@@ -153,6 +161,7 @@ class RecordSkipper:
         reached = [partition for _, _, partition in partitions if partition.seen]
         is_empty = not self._has_input if topic is None else not reached
         has_new_records = any(partition.seen > partition.stored for partition in reached)
+        # Each run claims a new epoch, so partitions with the same epoch were last written by the same run.
         repeated_runs = set() if has_new_records else {partition.epoch for partition in reached}
 
         for name, number, partition in partitions:
@@ -174,7 +183,8 @@ class RecordSkipper:
         """Learns, once, what earlier runs have stored. Raises "unsupported" if the server cannot check the input.
 
         Each request gets a new deadline. Otherwise one lost response would end an import that was paused until its
-        records' deadline. Waiting records do not each get such a deadline, because the producer stops after a failure.
+        records' deadline. In an outage, the waiting records do not each repeat that wait, because the producer stops
+        after the first failure.
         """
         # The claim comes first: it fences earlier runs, so their bookmarks no longer change.
         states = self._claim(self._server.deadline())["partitions"]

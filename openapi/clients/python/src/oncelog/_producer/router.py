@@ -1,4 +1,8 @@
-"""Chooses the queue of each record, and holds the records of a topic back until its partitions are known."""
+"""Chooses the queue of each record, and holds the records of a topic back until its partitions are known.
+
+A lookup is the request for a topic's metadata. Until it has ended, the topic's records wait in a special queue,
+UnroutedRecords. The Sender gives that queue a thread like any other, and the thread calls `Router.route`.
+"""
 
 from __future__ import annotations
 
@@ -83,8 +87,8 @@ class Router:
         enqueue(unrouted, future)
         self.unrouted[topic] = unrouted
 
-        # `send` does not wait for a topic that the server would create. A loop that begins many streams would
-        # otherwise wait once for each of them.
+        # For a new topic, the blocking `send` waits briefly for the lookup (see `raise_if_refused`). It does not if
+        # the server would create the topic, or a loop that writes to many new topics would wait once for each of them.
         if not future.waiter and topic not in self._queues and not self._topics.would_create(topic):
             unrouted.in_send.add(future)
         return unrouted
@@ -138,8 +142,9 @@ class Router:
         try:
             return self._topics.get(topic, deadline)
         except Error as error:
-            # A failed lookup stops a named producer in all topics, but a deleted stream should stop only its own
-            # partition. So a producer that needs no partition count sends the records, and lets them fail there.
+            # A failed lookup stops a named producer in all topics, but a recently deleted topic should stop only the
+            # records for that topic. A named producer without `resume` needs no partition count. So it sends those
+            # records anyway, and their failure stops only their partition.
             routes_keys = not self._name or self._skipper
             if routes_keys or not error._is_auto_create_paused:
                 raise

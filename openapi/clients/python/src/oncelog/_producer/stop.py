@@ -22,7 +22,8 @@ class StopState:
         self._lock, self._name, self._resumes = lock, name, resumes
         self._has_warned = False
         self.failure: Exception | None = None  #: once it is set, `send` accepts no more records
-        #: True if the program resumes or has called `place`. Even an error that `send` raises then stops the producer.
+        #: True if the program resumes or has called `place`, and so relies on the sequence numbers to count its input.
+        #: Even an error that `send` raises then stops the producer.
         self.counts_records = resumes
 
     def note_place_called(self) -> None:
@@ -35,7 +36,10 @@ class StopState:
             self.warn("at all", failure)
 
     def warn(self, where: str, failure: Exception) -> None:
-        """Logs once that the producer has stopped, since the program may ignore its errors. Call it under the lock."""
+        """Logs once that the producer has stopped, since the program may ignore its errors. Call it under the lock.
+
+        `where` continues the sentence "sends no more records", as in "at all" or "to partition 0 of orders".
+        """
         if self._has_warned:
             return
 
@@ -47,7 +51,8 @@ class StopState:
     def refusal_after(self, failure: Exception) -> Error:
         """Returns the error for a record that comes after a failure.
 
-        Its code is "stopped", unless the failure concerns the whole input of a resuming producer. That keeps its code.
+        Its code is "stopped". But if a resuming producer's input has changed or cannot be checked, the error keeps the
+        code of that failure.
         """
         if self._resumes and isinstance(failure, Error) and failure.code in ("sequence-reused", "unsupported"):
             return InputRejected(failure.code, failure.args[1], failure.outcome, failure.retryable, **failure.problem)

@@ -1,4 +1,9 @@
-"""Keeps a program from ending while records that it has sent are still pending."""
+"""Keeps a program from ending while records that it has sent are still pending.
+
+To drain is to wait until all those records have results. A process can end in several ways, so this module drains at
+several points: when the main thread ends, in an atexit function, when Celery shuts a child down, and when a child of
+multiprocessing gets SIGTERM (see sigterm.py).
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ from .process import process_id
 from .sigterm import GRACE, SigtermHandler
 
 _HURRY_TIME = 30.0  # seconds for which `shorten_exit_wait` has an effect, in case the program continues
-_HURRIED_WAIT = 1.0  # seconds for which the program then waits for its records
+_HURRIED_WAIT = 1.0  # seconds for which a drain waits during that time
 _LOG_WAIT = 2.0  # seconds for which an exiting program waits for a log handler
 
 
@@ -66,13 +71,16 @@ def restore_sigterm_if_idle() -> None:
 
 
 def shorten_exit_wait() -> None:
-    """Notes that the user has interrupted a wait for the last records, and should not have to do so again."""
+    """Makes the drain at exit brief. Call it when Ctrl-C has ended a wait, so that the user need not press it again."""
     global _hurried_until
     _hurried_until = time.monotonic() + _HURRY_TIME
 
 
 def drain(last: bool, timeout: float = math.inf) -> None:
-    """Waits for the records of this process. If it cannot wait for all, it logs how many are left."""
+    """Waits for the records of this process, for up to `timeout` seconds. It logs how many are left after that.
+
+    `last` says that no other drain will follow before the process ends.
+    """
     global has_begun_last_drain
     has_begun_last_drain = has_begun_last_drain or last
     deadline = time.monotonic() + (_HURRIED_WAIT if time.monotonic() < _hurried_until else timeout)

@@ -1,4 +1,9 @@
-"""Logging that is safe for a program whose log handler sends records with this client."""
+"""Logging that is safe for a program whose log handler sends records with this client.
+
+Such a handler can cause two failures. It deadlocks if it waits for a record, and the thread that has to send that
+record is itself trying to log. And it loops forever if sending a log line logs another line. So each thread has a
+timing, which `report` follows: it logs "now", "later" in a background thread, or "never".
+"""
 
 from __future__ import annotations
 
@@ -64,7 +69,8 @@ def report(level: int, message: str, *args: object) -> None:
     if is_in_log_handler():
         return
 
-    # A log handler's record may have to wait in the uplink for the request that this thread is making.
+    # A request also logs later, because a log handler's record may have to wait until that request has ended (see
+    # _transport/uplink.py).
     if _timing.get() == "later" or requesting.get():
         _later.run(partial(_log, level, message, *args))
     else:
@@ -79,6 +85,7 @@ def warn_once(message: str, *args: str) -> None:
 
 
 def await_reports(timeout: float) -> None:
+    """Waits for up to `timeout` seconds until the background thread has logged the lines that were left for "later"."""
     if not is_in_log_handler():
         _later.wait(timeout)
 

@@ -1,4 +1,8 @@
-"""Distinguishes a forked process from its parent, and keeps it from continuing its parent's work."""
+"""Distinguishes a forked process from its parent, and keeps it from continuing its parent's work.
+
+A fork does not copy other threads. Under gevent, however, threads are greenlets, which a fork does copy. This module
+parks the child's copies: it switches away from them, and never lets them run again. The hub is gevent's event loop.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +71,9 @@ def request_of(process: tuple[int, int]) -> Iterator[None]:
     try:
         yield
     except Forked as forked:
-        _park(forked.args[0])  # it stops here, or the program's own clean-up would run a second time
+        # `_in_child` has thrown this, and passed its own greenlet to switch back to. If the exception propagated, the
+        # child would run the program's `finally` blocks, which the parent runs too.
+        _park(forked.args[0])
     finally:
         _in_request.pop(gevent.getcurrent(), None)
 
@@ -88,6 +94,7 @@ def _park(successor: Any) -> NoReturn:
 
 
 def _in_child() -> None:
+    """Runs in the child after a fork. It counts the fork, and stops the greenlets that were copied during a request."""
     global _forks
     _forks += 1
     while _in_request:

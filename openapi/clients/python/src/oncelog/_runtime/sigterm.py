@@ -1,4 +1,8 @@
-"""Lets a child of multiprocessing clean up when it gets SIGTERM. It still dies of the signal afterwards."""
+"""Lets a child of multiprocessing clean up when it gets SIGTERM. It still dies of the signal afterwards.
+
+exit.py uses this to wait for pending records. Besides the handler, there is a watchdog thread, which ends the process
+if the handler does not. That thread learns of the signal through a socket that is given to `signal.set_wakeup_fd`.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +63,7 @@ class SigtermHandler:
             signal.set_wakeup_fd(earlier)
 
     def reset_after_fork(self) -> None:
-        """Keeps the signals of a forked child from reaching its parent's thread, which would end the parent."""
+        """Keeps the signals of a forked child from reaching its parent's watchdog, which would end the parent."""
         if self.installed:
             self._remove()
         if self._wakeup:
@@ -77,6 +81,7 @@ class SigtermHandler:
             signal.raise_signal(signal.SIGTERM)
 
     def _listen(self) -> socket.socket | None:
+        """Starts the watchdog thread. Returns the socket that wakes it, or None if Python can start no thread."""
         signals, wakeup = socket.socketpair()
         signals.setblocking(True)  # whatever the program has passed to socket.setdefaulttimeout
         wakeup.setblocking(False)

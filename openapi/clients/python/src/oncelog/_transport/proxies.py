@@ -19,6 +19,10 @@ from .._runtime.logs import report
 
 
 def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
+    """Returns the proxy for a server, or None for a direct connection.
+
+    An unusable HTTP_PROXY or HTTPS_PROXY raises ValueError. An unusable ALL_PROXY only causes a warning.
+    """
     variables = getproxies()
     name = server.scheme if variables.get(server.scheme, "").strip() else "all"
     text, exceptions = variables.get(name, "").strip(), re.findall(r"[^,\s]+", variables.get("no", "").lower())

@@ -1,8 +1,13 @@
 """Limits the bytes that a client uploads at the same time, so that uploads on a slow link do not time each other out.
 
-While its budget is full, an upload waits, and its timeout has not begun yet. Fast successes raise a budget that is in
-use, and a timeout resets it. The Go package producer/internal/uplink explains the rule, and has the cases that all
-clients pass.
+A budget is a limit on the bytes in flight. An upload waits while its budget is full, and its request timeout begins
+only when it starts. As in TCP's slow start, a prompt success raises a budget that is in use, and a timeout resets it.
+A success is prompt if it took less than a sixth of the request timeout.
+
+Small bodies, large bodies, and the retries of uploads that have caused a reset have separate budgets. This keeps
+uploads whose responses never come from holding up the rest.
+
+The Go package producer/internal/uplink explains the rule in full, and has the test cases that all clients pass.
 """
 
 from __future__ import annotations
@@ -21,12 +26,14 @@ _MAX_TIMED_OUT = 1024  # bounds the memory for uploads that timed out and were n
 
 @dataclass(eq=False)
 class Upload:
+    """One attempt to upload a request body of `size` bytes to `path`."""
+
     path: str
     size: int
     budget: _Budget | None  # None if the upload is exempt
     admitted: threading.Event = field(default_factory=lambda: threading.Event())
-    started: float = 0
-    prompt_bytes_at_start: int = 0
+    started: float = 0  # the monotonic time at which it was admitted
+    prompt_bytes_at_start: int = 0  # the budget's `prompt_bytes` at that time
 
 
 class _Budget:
@@ -47,13 +54,17 @@ class _Budget:
 
 
 class Uplink:
-    """Decides when the uploads of one client may start. If the request timeout is 0, no upload waits."""
+    """Decides when the uploads of one client may start. Each upload calls `join`, `wait` and finally `leave`.
+
+    `timeout` is the request timeout in seconds. If it is 0, no upload waits. For `patience`, see `wait`.
+    """
 
     def __init__(self, timeout: float, patience: float) -> None:
         self._timeout, self._max_wait = timeout, min(patience, threading.TIMEOUT_MAX)
         self._lock = threading.RLock()
         self._small, self._large, self._retries = _Budget(_INITIAL_BYTES), _Budget(_INITIAL_BYTES), _Budget(0)
-        self._timed_out: set[tuple[str, int]] = set()  # a retry is recognised by its path and size
+        # The path and size of each upload that has timed out. An upload with the same ones counts as its retry.
+        self._timed_out: set[tuple[str, int]] = set()
 
     def can_spare(self, size: int) -> bool:
         """Tells whether to start an optional upload, which must leave half of its budget to the others."""
@@ -96,7 +107,11 @@ class Uplink:
         return self._small if size <= _SMALL_BYTES else self._large
 
     def _adjust(self, budget: _Budget, upload: Upload, succeeded: bool) -> None:
-        """Raises the budget after a fast success. Resets it after a timeout in which few other bytes got through."""
+        """Raises the budget after a prompt success, and resets it after a timeout.
+
+        Any failure that took at least half of the request timeout counts as a timeout. It resets nothing if at least
+        as many bytes have succeeded promptly in the meantime, because the link was then not the cause.
+        """
         took = time.monotonic() - upload.started
         if succeeded:
             budget.last_success = time.monotonic()
