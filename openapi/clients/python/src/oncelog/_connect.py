@@ -21,7 +21,9 @@ _CONNECTIONS = httpx.Limits(max_connections=None, max_keepalive_connections=None
 
 def connect(url: str, token: TokenSource, options: dict[str, Any]) -> httpx.Client:
     """Returns an HTTP client whose base URL has no password, so that errors can show it."""
-    before = requesting.set(True)  # httpx 0.27 logs its set-up, and a log handler may need this very client
+    # This suppresses the lines that httpx 0.27 logs during its set-up. The program's log handler may send each line
+    # as a record, and would then need the client that is still being made.
+    before = requesting.set(True)
     try:
         return _connect(url, token, options)
     finally:
@@ -29,7 +31,7 @@ def connect(url: str, token: TokenSource, options: dict[str, Any]) -> httpx.Clie
 
 
 def _connect(url: str, token: TokenSource, options: dict[str, Any]) -> httpx.Client:
-    if not (url := unquote(url)):
+    if not (url := unquote(url)):  # strips quotation marks and white space, and does not decode percent signs
         raise httpx.InvalidURL("the server's URL is empty")
     try:
         base = httpx.URL(url if "://" in url else f"http://{url}")
@@ -64,6 +66,10 @@ class _CurrentToken(httpx.Auth):
 
 
 def _transport(proxy: httpx.Proxy | httpx.URL | str | None, options: dict[str, Any]) -> httpx.BaseTransport:
+    """Returns `Connections`, which avoids httpx's slow connection pool, unless the program's options need it.
+
+    HTTP/2 needs that pool to share a connection among requests, and the program's own `limits` apply to it.
+    """
     tls = {name: options[name] for name in ("verify", "cert", "trust_env") if name in options}
     pooling = {name: options[name] for name in ("http1", "http2", "limits") if name in options}
 

@@ -52,8 +52,9 @@ class Combiner:
         self._has_collector = False  # a thread is about to take the ready queues
         self._in_flight = 0  # requests
         self._response_arrived = threading.Condition(lock)
+        # Until `_collect_by`, the collector waits for the previous request. Until `_busy_until`, queues are accepted.
         self._collect_by = self._busy_until = -math.inf
-        self._hold_back_until = math.inf
+        self._hold_back_until = math.inf  # after this time, discovery holds no queue back
         self._route = AppendsRoute(server, lock)
 
     def note_busy(self, queues: int) -> None:
@@ -155,7 +156,7 @@ class Combiner:
                 break
             del self._ready[queue]
 
-        if len(batches) == 1:
+        if len(batches) == 1:  # there is nothing to combine it with, so it takes its partition's own route
             batches[0].queue.send_lock.release()
             return [], [*alone, batches[0].queue]
 

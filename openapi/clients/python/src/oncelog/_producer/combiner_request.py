@@ -16,7 +16,7 @@ from .partition_queue import PartitionQueue
 
 _BODY = b'{"appends":[%b]}'
 MAX_BATCHES = 256
-MAX_COMBINED_BYTES = (64 << 10) - len(_BODY)  #: of all batches of a request, with a comma for each
+MAX_COMBINED_BYTES = (64 << 10) - len(_BODY)  #: the limit for all batches together, each with its comma
 
 CombinedResult = dict[str, Any] | CombinedFailure  #: the acknowledgement of a batch, or its failure
 
@@ -37,7 +37,7 @@ def encode_batch(queue: PartitionQueue, batch: list[RecordFuture]) -> CombinedBa
         queue.epoch,
         queue.position.next_seq,
     )
-    # A bookmark has no characters that JSON would have to escape.
+    # Only a resuming producer's records have a bookmark (see bookmark.py). It never needs escaping in JSON.
     bookmark = b',"bookmark":"%b"' % text if (text := batch[-1].record.bookmark) else b""
     records = b",".join([future.record.json for future in batch])
     return CombinedBatch(queue, batch, b'{%b,%b%b,"records":[%b]}' % (target, numbers, bookmark, records))
@@ -90,11 +90,13 @@ def results_of_failed_request(error: Error, batches: list[CombinedBatch]) -> lis
 
 def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
     """Returns what a request's failure means for each batch. Each gets its own error, because retries modify it."""
-    # The server can refuse one batch with 413 and store the others. If a proxy replaces the body of that response, it
-    # looks like the proxy's own 413, so a foreign response never proves that nothing was stored.
+    # "foreign-answer" is a response that is not in the server's format. With status 413, it normally means that a proxy
+    # has refused the whole request. Here it proves nothing: the server can refuse one batch with 413 and store the
+    # others, and a proxy may have replaced the body of that response.
     stored_nothing = error.outcome == "not-applied" and error.code != "foreign-answer"
     problem = {name: value for name, value in error.problem.items() if name != "acks"}
     refused = _pointers(problem.pop("errors", None))
+    # A retry cannot close a GAP in the sequence numbers, because no earlier batch of these queues is in flight.
     retryable, applies_to_all = error.retryable and error.code != GAP, _applies_to_all(error)
 
     failures = []
@@ -106,6 +108,7 @@ def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
 
 
 def _pointers(errors: Any) -> set[str]:
+    """Returns the JSON pointers to the parts of the request that the server has refused, such as "/appends/3"."""
     if not isinstance(errors, list):
         return set()
     return {str(error.get("pointer")) for error in errors if isinstance(error, dict)}

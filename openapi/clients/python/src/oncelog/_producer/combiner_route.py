@@ -1,8 +1,13 @@
 """Knows whether `POST /appends` can be used at the moment.
 
-A proxy may refuse the route although the server offers it. A proxy's response does not prove that nothing was stored.
-The refused batches could therefore never get a new producer id, which they need if their topic was created again. So
-records take the route only after a probe, which is a request without records, has reached the server.
+The client discovers this in two steps:
+
+1. A header on each ordinary batch's acknowledgement says whether the server has the route.
+2. A probe, which is a request without records, shows whether a proxy in between lets the route through.
+
+Real batches must not serve as the probe. If a proxy refused them, their outcome would be unknown, because only the
+server can say that nothing was stored. Such batches cannot safely be sent again under a new producer id, so they would
+fail whenever they need one, as after their topic was deleted and created again.
 """
 
 from __future__ import annotations
@@ -34,12 +39,15 @@ class AppendsRoute:
         self._next_pause = _MIN_PAUSE
 
     def is_ruled_out(self) -> bool:
+        """Tells whether the server lacks the route, or combining is paused after a failure."""
+        # `has_appends_route` is None until the first acknowledgement.
         return self._server.has_appends_route is False or time.monotonic() < self._paused_until
 
     def is_being_discovered(self) -> bool:
         """Tells whether the client's first acknowledgement, or the response to a probe, is expected at any moment."""
         if self._probing_since is not None:
-            # Behind a proxy that never responds, each new probe would slow the client down again.
+            # Batches do not wait for a probe that follows a failed one. Behind a proxy that never responds, each new
+            # probe would otherwise delay them again.
             return not self._last_probe_failed and time.monotonic() < self._probing_since + _PROBE_WAIT
         if self._is_reachable or self.is_ruled_out():
             return False
@@ -61,6 +69,7 @@ class AppendsRoute:
         """Notes the result of a combined request. After a failure, combining pauses."""
         if error:
             self._pause()
+            # If something other than the server has responded, or nothing has, the route needs a new probe.
             if error.code == "foreign-answer" or "status" not in error.problem:
                 self._is_reachable = False
         elif time.monotonic() >= self._paused_until + _RECOVERY_TIME:
@@ -70,7 +79,7 @@ class AppendsRoute:
         try:
             self._server.attempt("POST", "/appends", "appends", json={"appends": []}, headers={"Prefer": "probe"})
             is_reachable = True
-        except Exception as error:  # release 0.14 refuses the empty list
+        except Exception as error:  # a server of release 0.14 refuses the empty list, but it was reached
             is_reachable = isinstance(error, Error) and error.code == "invalid-argument"
 
         with self._lock:

@@ -34,7 +34,7 @@ class Flusher:
     def flush(self, topic: str | None = None) -> None:
         """Waits until the records sent so far, or those of one topic, are on disk. Raises the first new error."""
         futures = self._buffer.pending(topic)
-        with awaiting(futures):
+        with awaiting(futures):  # their errors are not logged, because this call raises one
             self.wait_for(futures)
 
         with self._lock:
@@ -44,11 +44,15 @@ class Flusher:
             raise errors[0]
 
     def flush_to_close(self, topic: str) -> None:
-        """Like `flush`, but also raises an error that another caller has already got, such as the record's own task."""
+        """Flushes a topic before `close_topic`, and raises if any record has failed since the last such call.
+
+        Unlike `flush`, it also raises an error that the program has already seen, because a closed topic tells its
+        readers that it is complete.
+        """
         try:
             self.flush(topic)
         except Error:
-            self._completer.take_error_for_close_topic(topic)  # so that a second call closes the topic
+            self._completer.take_error_for_close_topic(topic)  # forgets it, so that a second call closes the topic
             raise
 
         if error := self._completer.take_error_for_close_topic(topic):
@@ -65,7 +69,7 @@ class Flusher:
 
     def wait_for(self, futures: list[RecordFuture]) -> None:
         """Waits until the records have results. It does not raise their errors."""
-        if self._callbacks.is_running():
+        if self._callbacks.is_running():  # inside a future's callback, the wait has to check for a deadlock
             return self._callbacks.wait_for_all(futures)
 
         with self._lock:
@@ -73,16 +77,17 @@ class Flusher:
                 while not future.ack_or_error:
                     self._changed.wait()
 
-        # A future that the program has used becomes done a little later, outside the lock.
+        # A future is initialized once the program uses it (see future.py). Its `done()` becomes true a little later
+        # than `ack_or_error` is set, and the program must not find it unfinished after a flush.
         wait(initialized := [future for future in futures if future.is_initialized])
         for future in initialized:
             self._buffer.remove(future)
 
     def wait_without_sigterm_handler(self, future: RecordFuture, topic: str) -> None:
-        """Waits a while for a record, and logs it if that was not enough.
+        """Waits up to `GRACE` seconds for a record's result, and logs an error if there is none by then.
 
-        A child of multiprocessing normally does this when it gets SIGTERM. If it cannot install a handler for that
-        signal, `send` has to do it at once.
+        A child of multiprocessing may be ended with SIGTERM at any time. Normally, our handler for that signal waits
+        for the pending records. If the handler cannot be installed, each `send` waits here for its own record instead.
         """
         with self._lock:
             self._changed.wait_for(lambda: future.ack_or_error, GRACE)

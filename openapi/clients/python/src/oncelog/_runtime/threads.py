@@ -36,7 +36,7 @@ def complete_future(future: Future[_T], call: Callable[[], _T]) -> None:
         return
     try:
         future.set_result(call())
-    except Forked:
+    except Forked:  # this is a forked child's copy of the call, and it must end without running the future's callbacks
         raise
     except BaseException as error:
         future.set_exception(error)
@@ -45,15 +45,18 @@ def complete_future(future: Future[_T], call: Callable[[], _T]) -> None:
 def _idle_time() -> float:
     """Returns how long a thread waits for more work.
 
-    From 3.13 on, Python keeps a list of the threads that wait for a lock, and clears it only after a fork that it is
-    told of. After any other fork, the child would crash or hang on the entry of a thread that it does not have. So if
-    such a fork is possible, no thread waits.
+    From 3.13 on, Python keeps a list of the threads that wait for a lock, and normally clears it in a forked child.
+    uWSGI's master forks from C without telling Python, so its child would crash or hang on the entry of a thread that
+    it does not have. In such a process, no thread waits.
     """
     return 0 if may_fork_unnoticed() else _IDLE_TIME
 
 
 class ThreadPool:
-    """Runs calls in up to `limit` daemon threads, and begins them in order."""
+    """Runs calls in up to `limit` daemon threads, and begins them in order.
+
+    If Python refuses to start a thread, the calls run in the caller's thread instead.
+    """
 
     def __init__(self, name: str, limit: int) -> None:
         self._name, self._limit = name, limit
@@ -65,10 +68,10 @@ class ThreadPool:
         self._queued = threading.Condition(self._lock)
         self._unfinished: set[Future[Any]] = set()
         self._threads: set[threading.Thread] = set()
-        self._runtime = runtime_id()
+        self._runtime = runtime_id()  # changes after a fork or gevent's patching, and the pool then starts afresh
 
     def run(self, call: Callable[[], _T]) -> Future[_T]:
-        """Runs a call in the background, or in this thread if there can be no other."""
+        """Runs a call in the background, or in this thread if no other can be started."""
         future = self.submit(call)
         self.run_if_threadless()
         return future
@@ -88,9 +91,10 @@ class ThreadPool:
         return future
 
     def run_with_standby(self, calls: deque[Callable[[], object]]) -> None:
-        """Makes calls in this thread. A standby thread takes over the rest, in case one of them blocks.
+        """Makes the calls one by one in this thread, but does not let a call that blocks delay the others.
 
-        The standby thread does the same with the calls that it finds left. Quick calls thus need only a few threads.
+        A second thread, the standby, takes calls from the same deque. If it finds several left, it starts a standby of
+        its own. Each blocking call thus gets a thread, while quick calls share a few.
         """
         has_standby = False
         while True:

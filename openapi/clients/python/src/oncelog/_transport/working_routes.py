@@ -26,5 +26,8 @@ class WorkingRoutes:
 
 
 def _route(method: str, url: str) -> tuple[str, str]:
-    """Returns a request's route without its query, names and numbers, so that it covers new topics and few are kept."""
+    """Returns a request's route without its query, names and numbers.
+
+    A success with one topic then counts for all topics, and the set of routes stays small.
+    """
     return method, _NAME.sub(r"/\1/*", url.partition("?")[0])
