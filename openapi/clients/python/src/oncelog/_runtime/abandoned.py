@@ -45,7 +45,8 @@ async def await_write(write: Future[_T], before_cancel: Callable[[], None] = lam
     if not in_handler.get():
         _awaited[write] = process_id()
         # If the program closes its loop without cancelling this task, the `finally` block below never runs.
-        write.add_done_callback(lambda _: _awaited.pop(write, None))
+        # The callback must not capture `write`, or only the garbage collector could free that.
+        write.add_done_callback(lambda done: _awaited.pop(done, None))
     try:
         await waiter
     except asyncio.CancelledError:
