@@ -414,6 +414,22 @@ class ExitTest(Program):
         said = self.run_program(topic := self.topic(), HEAD, code)
         self.assertEqual((said, self.values(topic)), ("", [{}] * 5))
 
+    def test_awaited_write_is_freed_without_the_garbage_collector(self):
+        """Some servers turn the garbage collector off, and would keep a future for every append."""
+        code = """
+            import gc
+            from concurrent.futures import Future
+            async def main():
+                async with AsyncClient(url) as log:
+                    gc.collect(), gc.disable()
+                    for value in range(100):
+                        await log.append(topic, value)
+                    kept = sum(type(thing) is Future for thing in gc.get_objects())
+                    assert kept < 50, f"{kept} futures are in memory after 100 appends, expected only a few"
+            asyncio.run(main())
+        """
+        self.assertEqual(self.run_program(self.topic(), HEAD, code), "")
+
     def test_loop_may_end_during_a_handler(self):
         code = """
             async def main():

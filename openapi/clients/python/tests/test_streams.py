@@ -63,6 +63,26 @@ class StreamTest(Case):
             self.log.close_topic(topic)
         self.assertNotIn("closedAt", self.log.describe_topic(topic))
 
+    def test_second_close_succeeds_after_a_failed_record(self):
+        topic = self.topic(max_batch_bytes=100)
+        self.log.send(topic, "x" * 200).exception()
+        with self.assertCode("too-large"):
+            self.log.close_topic(topic)
+        self.assertIn("closedAt", self.log.close_topic(topic))
+
+    def test_queue_that_has_written_to_the_new_topic_keeps_its_numbers(self):
+        """A queue that began at sequence 0 again would have its next equal record taken for a retry."""
+
+        def send_to_new_topic(response):
+            if response.request.method == "DELETE":
+                log.send(self.topic(), "same").result()
+
+        log = self.client(self.server.url, event_hooks={"response": [send_to_new_topic]})
+        log.send(self.topic(), "old").result()
+        log.delete_topic(self.name)
+        log.send(self.name, "same").result()
+        self.assertEqual(self.values(self.name), ["same", "same"])
+
     def test_same_name_after_a_deletion(self):
         for log in (self.log, self.client(self.server.url, producer="importer")):
             for _ in range(2):
