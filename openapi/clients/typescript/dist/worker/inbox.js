@@ -55,8 +55,8 @@ export class Inbox {
             void this.claim(0);
     }
     /**
-     * Refetches the pages that have waited for so long that their records may have been erased. If their partitions were released
-     * instead, a partition whose pages always arrive during a slow commit would never be handled.
+     * Refetches the pages that have waited for so long that their records may have been erased. Releasing their partitions would
+     * also avoid those records. But a partition whose pages always arrive during a slow commit would then never be handled.
      */
     async refresh() {
         const stale = [...this.#pages].filter(([, page]) => isStale(page));
@@ -116,9 +116,9 @@ export class Inbox {
         }
     }
     /**
-     * Returns how many records a claim asks for. A failed handler call lowers `limit`. If the worker keeps no partitions, all its
-     * records come through claims, and a low limit would make the healthy partitions wait too. So the claim then asks for at least
-     * one record for each partition.
+     * Returns how many records a claim asks for. A failed handler call in one partition lowers `limit`. If the worker keeps no
+     * partitions, all its records come through claims, and a low limit would make the other partitions wait too. So the claim then
+     * asks for at least one record for each partition.
      */
     #claimLimit() {
         if (this.#claims.keepsIdle)

@@ -1,5 +1,5 @@
 // Limits how many records of a partition a serial worker handles before it commits, after the server has refused a result there.
-// A result is a record that the handler of `transform` returns.
+// A result is a record that the handler of `transform` passes to `tx.send`.
 //
 // Results are stored in order, so the handler calls after a refused result have to be repeated. If a backlog has many such
 // results, as for a tenant whose topic was deleted, each of them would otherwise waste a whole page of calls.

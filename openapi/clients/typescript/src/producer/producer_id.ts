@@ -63,7 +63,10 @@ export class RestoreDetector {
 /** Provides the producer id that a client's partition senders start with. */
 export class ProducerIds {
   readonly name: string | undefined;
-  /** True once a sender or a topic has been dropped. The positions that the claim has returned may then be out of date. */
+  /**
+   * True once the client has discarded a `PartitionSender`, or those of a whole topic. They may have stored records since the
+   * claim, so the positions that the claim has returned may be out of date.
+   */
   positionsAreStale = false;
   /** The id and epoch that the claim of the name has returned; undefined until then. */
   namedId: Schemas["ProducerID"] | undefined;
@@ -87,8 +90,8 @@ export class ProducerIds {
   }
 
   /**
-   * Takes an unused id from the `IdPool` for the partition senders, and returns true. Returns false if the producer has a name, or
-   * already has an id or is requesting one.
+   * The `IdPool` calls this to offer an unused id, which saves a request. Returns true if the partition senders now use that id.
+   * Returns false if the producer has a name, already has an id, or is requesting one.
    */
   offer(id: Schemas["ProducerID"]): boolean {
     if (this.#claim || this.name !== undefined) return false;
@@ -123,9 +126,10 @@ export class ProducerIds {
   /**
    * Tells whether a new batch may be sent under an id.
    *
-   * Programs that are restored from one snapshot have the same id, so the server would mistake one's record for a retry of the
-   * other's equal record. The response "duplicate" cannot reveal that, because a proxy that repeats a request causes it too. So
-   * after a possible restore, every sender gets a new id before it sends.
+   * Programs that are restored from one snapshot have the same id and sequence numbers. If two of them send an equal record, the
+   * server stores only the first, and responds "duplicate" to the second. That response does not prove that another program
+   * exists, because a proxy that repeats a request causes it too. So after a possible restore, every sender gets a new id before
+   * it sends.
    */
   isOwn(producerId: ProducerId | undefined): boolean {
     this.checkForRestore();

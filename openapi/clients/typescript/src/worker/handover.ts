@@ -21,8 +21,8 @@ interface TimeSlice {
   /** When to ask the server again whether a partition with records has no worker. */
   askAt: number;
   /**
-   * The drain in progress, which is cancelled at `end`. `forHeld` is true if it began because another partition that this worker
-   * holds had work.
+   * The drain in progress, which is cancelled if it has not finished by its own `end`. `forHeld` is true if it began because another
+   * partition that this worker holds had work.
    */
   drain?: { end: number; forHeld: boolean };
 }

@@ -1,6 +1,6 @@
 // Commits a serial worker's "round", which is the handler calls that it has made since its last commit (round.ts).
 //
-// In `transform`, the handler returns records, which are its "results". They are stored in one transaction with the commit. If
+// In `transform`, the records that the handler passes to `tx.send` are its "results". One transaction stores them with the commit. If
 // the server refuses that transaction, this file finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
@@ -30,7 +30,9 @@ export interface HandlerBatch {
  * thrown.
  */
 export async function commitRound(job: Job, commits: Commits, round: HandlerBatch[]): Promise<void> {
+  // A page without records is committed too, because its `nextOffset` can still move the position forward.
   const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+  // A commit removes records from its batch, so their numbers are saved first, for `pageLimits`.
   const before = batches.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
   const groups = await splitForTransactions(job, batches);
   await finishAll(
@@ -66,6 +68,8 @@ async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, coun
   try {
     for (const count of counts) await commitInHalves(commits, batch, count);
   } catch (error) {
+    // Everything before the refused record has been committed, so it is now the batch's first. If its results are to blame, its
+    // handler call counts as failed. The later results are discarded too, because records must be committed in order.
     const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
     if (!isBadResult || job.options.deadLetterTopic === undefined) throw error;
     batch.failure = { error };
@@ -103,7 +107,10 @@ async function commitTogether(commits: Commits, batches: HandlerBatch[]): Promis
   return undefined;
 }
 
-/** Commits up to `count` records of each batch. If the transaction fails in a way that a new claim would fix, it returns the error. */
+/**
+ * Commits up to `count` records of each batch, and removes them from it. If the transaction fails in a way that a new claim would
+ * fix, it returns the error. It throws any other error.
+ */
 async function commit(commits: Commits, batches: HandlerBatch[], count: number): Promise<Error | undefined> {
   const partitionCommits = batches.map(({ lease, page, results }): CommitWithRecords => {
     const included = results.slice(0, count);

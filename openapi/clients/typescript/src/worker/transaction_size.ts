@@ -1,8 +1,8 @@
 // Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
 // limits, and a refused transaction fails the server's health check.
 //
-// A "result" is a record that the handler of `transform` has returned. It is stored in one transaction with the commit of the
-// record that caused it. results.ts sends the transactions.
+// A "result" is a record that the handler of `transform` has passed to `tx.send`. It is stored in one transaction with the commit
+// of the record that caused it. results.ts sends the transactions.
 import { type Outgoing, route } from "../record.js";
 import type { TopicMetadata } from "../topics.js";
 import type { Job } from "./job.js";

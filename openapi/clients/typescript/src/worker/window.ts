@@ -43,8 +43,9 @@ interface PerKeyQueue {
   first: SameKeyRange;
   last: SameKeyRange;
   /**
-   * The `firstFailed` of the key's first dead letter since its last success, or 0 if it has had none. If an attempt with a higher
-   * number succeeds, the handler works, and the fault lies with this key. See `isHopeless`.
+   * This is 0 unless a record of the key has become a dead letter since the key's last success. It is then the `firstFailed` of
+   * the first such record. If an attempt with a higher number succeeds, the handler works, and the fault lies with this key. See
+   * `isHopeless`.
    */
   suspect: number;
 }
@@ -79,7 +80,7 @@ export class Window {
   #next = 0;
   /** The ranges of offsets that were already done when the partition was claimed, and that reading has not reached yet. */
   readonly #ahead: Range[];
-  /** True if no run has been opened since reading passed one of those ranges. */
+  /** True if no run has been opened since reading passed one of those ranges. `#free` then allows one more run. */
   #afterGap = false;
   /** The two queues of ready runs. Each is sorted by the number of failures, and then by offset. */
   readonly #untried: SameKeyRange[] = [];
@@ -153,6 +154,8 @@ export class Window {
   add(offset: number, key: string | number | undefined): boolean {
     if (offset >= this.#next && !covers(this.#ahead, offset)) {
       const run = this.#newestRun;
+      // A record fits if it extends the newest run, which takes no new entry, or if an entry is free. It also fits if it lies beyond
+      // the first range in `#ahead`, because passing that range frees its entry.
       const joins = run?.key !== undefined && run.key.id === key && run.last + 1 === offset;
       const passesRange = (this.#ahead[0]?.[1] ?? Infinity) < offset;
       if (!this.#inReach(offset) || !(joins || passesRange || this.#free > 0)) return false;
@@ -252,7 +255,7 @@ export class Window {
     if (following && wasFirstOfKey) this.#makeReady(following);
   }
 
-  /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
+  /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */
   giveUp(offset: number): void {
     const run = this.#byFirst.get(offset);
     if (run?.key && run.failures > 0) run.key.suspect ||= run.firstFailed;

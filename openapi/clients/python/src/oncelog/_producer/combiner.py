@@ -52,7 +52,8 @@ class Combiner:
         self._has_collector = False  # a thread is about to take the ready queues
         self._in_flight = 0  # requests
         self._response_arrived = threading.Condition(lock)
-        # Until `_collect_by`, the collector waits for the previous request. Until `_busy_until`, queues are accepted.
+        # The collector waits for the previous combined request to end, but only until `_collect_by`.
+        # Until `_busy_until`, the producer counts as having many busy queues, so `offer` takes them for combining.
         self._collect_by = self._busy_until = -math.inf
         self._hold_back_until = math.inf  # after this time, discovery holds no queue back
         self._route = AppendsRoute(server, lock)
@@ -62,7 +63,10 @@ class Combiner:
             self._busy_until = time.monotonic() + _BUSY_MEMORY
 
     def note_time_left(self, seconds: float) -> None:
-        """Notes that the process ends soon, as after SIGTERM. Held-back queues must keep enough time to send alone."""
+        """Notes that the process will end in `seconds`, as after SIGTERM.
+
+        Discovery may hold queues back for only the first part of that time, so that they can still send alone.
+        """
         self._hold_back_until = min(self._hold_back_until, time.monotonic() + _DISCOVERY_FRACTION * seconds)
 
     def offer(self, queue: PartitionQueue, start_collector: Callable[[], object]) -> bool:
@@ -130,8 +134,8 @@ class Combiner:
         """Returns how many of the ready queues may send now. During discovery, most are held back.
 
         Otherwise the first records would open a connection for each partition, and on a slow link the TLS handshakes
-        would make each other time out. A few queues still send, so that records are stored even if the probe gets no
-        response.
+        would make each other time out. A few queues still send, so that records are stored even if the probe of the
+        route (combiner_route.py) gets no response.
         """
         if not self._waits_for_discovery():
             return MAX_BATCHES

@@ -58,7 +58,7 @@ class Router:
     def queue_for(self, future: RecordFuture, metadata: TopicMetadata) -> PartitionQueue:
         """Returns the queue of a record's partition, and creates it if needed. The caller holds the lock."""
         record = future.record
-        # A named producer uses partition 0 by default, because `place` counts the records of a single partition.
+        # A named producer uses partition 0 by default, because `Client.place` counts a single partition's records.
         # With `resume`, the RecordSkipper has already set the record's partition.
         partition = (record.partition or 0) if self._name else record.route(metadata.partitions, self._next_round_robin)
         if self._name and record.partition is None and record.key is not None and metadata.partitions > 1:
@@ -87,8 +87,9 @@ class Router:
         enqueue(unrouted, future)
         self.unrouted[topic] = unrouted
 
-        # For a new topic, the blocking `send` waits briefly for the lookup (see `raise_if_refused`). It does not if
-        # the server would create the topic, or a loop that writes to many new topics would wait once for each of them.
+        # For a new topic, the blocking `send` waits briefly for the lookup (see `raise_if_refused`). Only the
+        # records of `AsyncClient.send` have a `waiter`. There is no wait if the server would create the topic, because
+        # a loop that writes to many new topics would otherwise wait once for each of them.
         if not future.waiter and topic not in self._queues and not self._topics.would_create(topic):
             unrouted.in_send.add(future)
         return unrouted
@@ -96,7 +97,8 @@ class Router:
     def raise_if_refused(self, unrouted: UnroutedRecords, future: RecordFuture) -> None:
         """Waits briefly for the lookup of a record's topic, so that `send` raises for a wrong name or token.
 
-        The time counts from the oldest lookup in flight, so `send` does not wait again while the server is slow.
+        All calls share one deadline, which counts from the start of the oldest lookup in flight. Once that has passed,
+        the server is evidently slow, and later calls of `send` do not wait.
         """
         with self._lock:
             try:
@@ -142,9 +144,9 @@ class Router:
         try:
             return self._topics.get(topic, deadline)
         except Error as error:
-            # A failed lookup stops a named producer in all topics, but a recently deleted topic should stop only the
-            # records for that topic. A named producer without `resume` needs no partition count. So it sends those
-            # records anyway, and their failure stops only their partition.
+            # The server pauses the automatic creation of a topic that was deleted recently. Raising that error would
+            # stop a named producer in all topics. Without `resume`, such a producer needs no partition count. So it
+            # sends those records anyway, and their failure stops only their partition.
             routes_keys = not self._name or self._skipper
             if routes_keys or not error._is_auto_create_paused:
                 raise
@@ -169,9 +171,10 @@ class Router:
             return [(queue, queue.position) for queue in self._queues.get(topic, {}).values()]
 
     def drop_unchanged(self, positions: list[tuple[PartitionQueue, Place]]) -> None:
-        """Drops the queues that have stored nothing since `positions`. The caller holds the lock.
+        """Drops the queues of a topic that has been closed or deleted. The caller holds the lock.
 
-        Any other queue may have written to a new topic of the same name, so its sequence numbers have to continue.
+        `positions` is from just before that request. A queue that has stored records since then is kept. It may have
+        written to a new topic of the same name, where its sequence numbers have to continue.
         """
         for queue, position in positions:
             if queue.position is position:

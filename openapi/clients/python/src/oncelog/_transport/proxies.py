@@ -23,7 +23,7 @@ def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
 
     An unusable HTTP_PROXY or HTTPS_PROXY raises ValueError. An unusable ALL_PROXY only causes a warning.
     """
-    variables = getproxies()
+    variables = getproxies()  # by their prefixes: "all" is ALL_PROXY, and "no" is NO_PROXY
     name = server.scheme if variables.get(server.scheme, "").strip() else "all"
     text, exceptions = variables.get(name, "").strip(), re.findall(r"[^,\s]+", variables.get("no", "").lower())
     if not text or _is_local(server.host) or any(_matches(server, entry) for entry in exceptions):

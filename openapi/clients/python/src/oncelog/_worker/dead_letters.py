@@ -58,6 +58,7 @@ def dead_letter_variants(
     added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
     headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())
     key = key_of(record)
+    # A worker with a dead-letter topic also gets the exact bytes of a JSON value, in `valueBase64`.
     value = record.get("valueText", b64decode(record["valueBase64"]) if "valueBase64" in record else None)
     content_type = record.get("contentType", JSON if "value" in record and value is not None else None)
     yield encode(topic, value, key, None, headers, None, content_type)

@@ -33,7 +33,8 @@ from .page_limits import PageLimits
 
 _T = TypeVar("_T")
 
-# A round is a serial worker's handler calls between two commits. It ends after this many seconds, or bytes of results.
+# A serial worker is one whose `concurrency` is 1.
+# A round is such a worker's handler calls between two commits. It ends after this many seconds, or bytes of results.
 # Its calls are then committed, and other partitions get the handler.
 MAX_ROUND_TIME, MAX_ROUND_BYTES = 1.0, 256 << 10
 _MAX_DELAY = 60.0  # the most seconds between two attempts, unless `retry_delay` is longer
@@ -58,7 +59,9 @@ class Options:
     concurrency: int = 1
     member: str | None = None
     lease: float = 30
-    max_records: int = 1_000  # a crash repeats up to this many finished calls of a serial worker, even on a gateway
+    # The most records in one page. A serial worker commits after at most this many calls, so a crash repeats no more.
+    # Unlike Go's limit, it is the same on a gateway.
+    max_records: int = 1_000
     retry_delay: float = 1
     dead_letter_topic: str | None = None
     max_attempts: int = 10
@@ -113,6 +116,7 @@ class Job:
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
     halted: bool = False  # stops all workers as `options.stop` does, but is set by the client itself
     max_ranges: int = 500  # the most ranges of finished offsets that the server stores with a position
+    # Older servers lack the following features. docs/worker-protocol.md describes their fields.
     takes_several_dead_letters: bool = False  # the server lists dead letters even if one transaction has several
     takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
     takes_release: bool = False  # the server accepts `release` in claims
@@ -209,10 +213,12 @@ class Job:
     ) -> float | None:
         """Logs a failed attempt. Returns the seconds until the next, or None if the record must become a dead letter.
 
-        With `is_hopeless` and a dead-letter topic, this attempt is the last, even before `max_attempts`.
+        `is_hopeless` means that the record's key has already had a dead letter, and that more retries would hold up
+        other keys. If there is a dead-letter topic, this attempt is then the last, even before `max_attempts`.
 
-        If the handler's producer is fenced or has stopped, it raises that error, because every healthy record would
-        become a dead letter too. It allows one retry, for a handler that makes a new producer for each call.
+        The handler may send with a producer of its own. If that producer is fenced or has stopped, every record would
+        become a dead letter, so this method raises the producer's error. It first allows one retry, for a handler that
+        makes a new producer for each call.
         """
         origin = self._origin(lease, record)
         logger.warning("%s: attempt %d has failed", origin, attempt, exc_info=failure)

@@ -15,8 +15,8 @@ export declare class Inbox {
      */
     claim(waitMs: number): Promise<void>;
     /**
-     * Refetches the pages that have waited for so long that their records may have been erased. If their partitions were released
-     * instead, a partition whose pages always arrive during a slow commit would never be handled.
+     * Refetches the pages that have waited for so long that their records may have been erased. Releasing their partitions would
+     * also avoid those records. But a partition whose pages always arrive during a slow commit would then never be handled.
      */
     refresh(): Promise<void>;
     /**

@@ -4,7 +4,7 @@ exports.commitRound = commitRound;
 exports.commitInHalves = commitInHalves;
 // Commits a serial worker's "round", which is the handler calls that it has made since its last commit (round.ts).
 //
-// In `transform`, the handler returns records, which are its "results". They are stored in one transaction with the commit. If
+// In `transform`, the records that the handler passes to `tx.send` are its "results". One transaction stores them with the commit. If
 // the server refuses that transaction, this file finds the record that is to blame.
 const errors_js_1 = require("../errors.js");
 const commit_js_1 = require("./commit.js");
@@ -15,7 +15,9 @@ const transaction_size_js_1 = require("./transaction_size.js");
  * thrown.
  */
 async function commitRound(job, commits, round) {
+    // A page without records is committed too, because its `nextOffset` can still move the position forward.
     const batches = round.filter(({ lease, page, results }) => !lease.lost && (results.length > 0 || page.records.length === 0));
+    // A commit removes records from its batch, so their numbers are saved first, for `pageLimits`.
     const before = batches.map(({ lease, page, results }) => ({ lease, page, calls: results.length, fetched: page.records.length }));
     const groups = await (0, transaction_size_js_1.splitForTransactions)(job, batches);
     await (0, commit_js_1.finishAll)(groups.map((group) => ("alone" in group ? commitBatch(job, commits, group.alone, group.counts) : commitBatches(job, commits, group.together))));
@@ -50,6 +52,8 @@ async function commitBatch(job, commits, batch, counts) {
             await commitInHalves(commits, batch, count);
     }
     catch (error) {
+        // Everything before the refused record has been committed, so it is now the batch's first. If its results are to blame, its
+        // handler call counts as failed. The later results are discarded too, because records must be committed in order.
         const isBadResult = batch.results[0]?.length && ((0, errors_js_1.blamesContent)(error) || blamesResultTopic(error));
         if (!isBadResult || job.options.deadLetterTopic === undefined)
             throw error;
@@ -90,7 +94,10 @@ async function commitTogether(commits, batches) {
             lease.markLost(failure);
     return undefined;
 }
-/** Commits up to `count` records of each batch. If the transaction fails in a way that a new claim would fix, it returns the error. */
+/**
+ * Commits up to `count` records of each batch, and removes them from it. If the transaction fails in a way that a new claim would
+ * fix, it returns the error. It throws any other error.
+ */
 async function commit(commits, batches, count) {
     const partitionCommits = batches.map(({ lease, page, results }) => {
         const included = results.slice(0, count);

@@ -5,8 +5,8 @@ exports.splitForTransactions = splitForTransactions;
 // Divides a worker's results among transactions before they are sent. The server would refuse a transaction that exceeds its
 // limits, and a refused transaction fails the server's health check.
 //
-// A "result" is a record that the handler of `transform` has returned. It is stored in one transaction with the commit of the
-// record that caused it. results.ts sends the transactions.
+// A "result" is a record that the handler of `transform` has passed to `tx.send`. It is stored in one transaction with the commit
+// of the record that caused it. results.ts sends the transactions.
 const record_js_1 = require("../record.js");
 /** The server's limits for one transaction. A destination is a partition that gets records. */
 const maxDestinations = 100;

@@ -38,7 +38,7 @@ class Window {
     #next = 0;
     /** The ranges of offsets that were already done when the partition was claimed, and that reading has not reached yet. */
     #ahead;
-    /** True if no run has been opened since reading passed one of those ranges. */
+    /** True if no run has been opened since reading passed one of those ranges. `#free` then allows one more run. */
     #afterGap = false;
     /** The two queues of ready runs. Each is sorted by the number of failures, and then by offset. */
     #untried = [];
@@ -102,6 +102,8 @@ class Window {
     add(offset, key) {
         if (offset >= this.#next && !(0, ranges_js_1.covers)(this.#ahead, offset)) {
             const run = this.#newestRun;
+            // A record fits if it extends the newest run, which takes no new entry, or if an entry is free. It also fits if it lies beyond
+            // the first range in `#ahead`, because passing that range frees its entry.
             const joins = run?.key !== undefined && run.key.id === key && run.last + 1 === offset;
             const passesRange = (this.#ahead[0]?.[1] ?? Infinity) < offset;
             if (!this.#inReach(offset) || !(joins || passesRange || this.#free > 0))
@@ -208,7 +210,7 @@ class Window {
         if (following && wasFirstOfKey)
             this.#makeReady(following);
     }
-    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
+    /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */
     giveUp(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.key && run.failures > 0)
