@@ -101,8 +101,8 @@ export class SerialDispatcher {
   }
 
   /**
-   * Handles the batches that `next` returns, and commits them. If that takes longer than `busyMs`, the partitions that wait in the
-   * inbox are released, so that other workers can have them.
+   * Handles the batches that `next` returns, and commits them. If the handler calls take longer than `busyMs`, the partitions that
+   * wait in the inbox are released, so that other workers can have them.
    */
   async #runRound(next: () => HandlerBatch | undefined): Promise<void> {
     const began = performance.now();
