@@ -30,7 +30,7 @@ def _conditions(where: Where) -> list[str]:
     conditions = []
     for place, given in where.items():
         texts = list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given]
-        # With an empty list, the condition would drop out of the query, and the read would return all records.
+        # With an empty list, the condition would drop out of the query, and so would exclude no record.
         if not texts or not all(isinstance(text, str) for text in texts):
             raise invalid(f'where needs one or more strings for {place}; write a number or a boolean as "17" or "true"')
         if "=" in place:

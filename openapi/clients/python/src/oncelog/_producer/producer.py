@@ -77,8 +77,8 @@ class Producer:
         try:
             encoded = encode(topic, value, key, partition, *rest)
             if self._skipper and partition is not None and not isinstance(partition, Integral):
-                # The RecordSkipper counts records by partition number. It would take "1" for another partition than 1,
-                # and so would not skip a record that an earlier run has stored.
+                # The RecordSkipper counts records by partition number. With any other value, it might not count this
+                # record together with those that earlier runs have stored in its partition.
                 raise invalid(f"the partition must be an integer, not {type(partition).__name__}")
             return RecordFuture(encoded, self._server.deadline(), self._lock, self._callbacks, is_in_log_handler())
         except Exception as error:

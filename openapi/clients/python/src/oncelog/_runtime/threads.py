@@ -55,7 +55,7 @@ def _idle_time() -> float:
 class ThreadPool:
     """Runs calls in up to `limit` daemon threads, and begins them in order.
 
-    If Python refuses to start a thread, the calls run in the caller's thread instead.
+    If the pool has no thread and Python refuses to start one, the calls run in the caller's thread instead.
     """
 
     def __init__(self, name: str, limit: int) -> None:

@@ -129,7 +129,8 @@ class Claims:
 
     def _try_claim(self, body: dict[str, Any], free_permits: int) -> tuple[Any, int]:
         self._claiming.clear()
-        # An old server cannot be told which leases to keep, so the claim would take over the worker's expired ones.
+        # A gateway or an old server cannot be told which leases to keep, so the claim would take over the worker's
+        # expired ones.
         self.commits.renew_overdue()
         try:
             if self._may_have_strays:

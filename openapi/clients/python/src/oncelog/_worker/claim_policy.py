@@ -181,7 +181,7 @@ class ClaimPolicy:
 
             # The server splits a crashed worker's partitions into groups. A worker that claimed all groups at once
             # would lose them all in the next crash. So a new worker finishes some calls before it makes a second claim
-            # for several partitions.
+            # for all of its free permits.
             may_be_in_crash_loop = self._has_claimed_several and len(self._page_times) < _RECENT_PAGES
 
         if leaves_calls_free and can_claim_several and not prefers_small_claims and not may_be_in_crash_loop:

@@ -81,7 +81,10 @@ class Commits:
         return {lease: Progress(lease.position) for lease in list(self._held) if not lease.lost and lease.age() > age}
 
     def _attempt_commit(self, progress: Mapping[PartitionLease, Progress]) -> None:
-        """Makes one attempt at a commit, and handles a refusal. Raises an error that is worth a retry."""
+        """Makes one attempt at a commit, and handles a refusal.
+
+        It raises any error that is worth a retry, and a refusal that `_handle_refusal` cannot deal with.
+        """
         waiting = list(progress)
         while waiting := [lease for lease in waiting if not lease.lost]:
             leases = waiting[:MAX_COMMITS]

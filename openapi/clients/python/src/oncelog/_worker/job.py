@@ -60,7 +60,7 @@ class Options:
     member: str | None = None
     lease: float = 30
     # The most records in one page. A serial worker commits after at most this many calls, so a crash repeats no more.
-    # Unlike Go's limit, it is the same on a gateway.
+    # That also holds on a gateway.
     max_records: int = 1_000
     retry_delay: float = 1
     dead_letter_topic: str | None = None
@@ -89,7 +89,8 @@ class HandlerBatch:
     # For each record that is done, the records that it has sent with `tx`.
     results: list[list[Outgoing]] = field(default_factory=list)
     size: int = 0  # of the results, in bytes
-    failure: BaseException | None = None  # what the handler has raised for the first record that is not done
+    # What the handler has raised for the first record that is not done, or the server's refusal of a record's results.
+    failure: BaseException | None = None
     took: float = 0.0  # seconds in the handler, without the wait for a thread or the event loop
 
 
@@ -116,7 +117,8 @@ class Job:
     on_loop: Callable[[Calls], Future[None]] | None = None  # starts a task, if the handler runs under asyncio
     halted: bool = False  # stops all workers as `options.stop` does, but is set by the client itself
     max_ranges: int = 500  # the most ranges of finished offsets that the server stores with a position
-    # Older servers lack the following features. docs/worker-protocol.md describes their fields.
+    # Older servers lack the next four features, and a gateway has neither `takes_positions` nor `takes_within`.
+    # docs/worker-protocol.md describes their fields.
     takes_several_dead_letters: bool = False  # the server lists dead letters even if one transaction has several
     takes_positions: bool = False  # the server accepts `keep` in claims and `after` in commits
     takes_release: bool = False  # the server accepts `release` in claims

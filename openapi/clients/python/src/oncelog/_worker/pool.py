@@ -368,7 +368,9 @@ class PoolDispatcher:
                 partition.dead_letters[offset] = job.dead_letter(partition.lease, record, attempts, failure)
             else:
                 partition.retry(offset, delay, lifts_brake=job.producer_error(failure) is not None)
-        else:  # the call was skipped because the work has ended, or it raised something like SystemExit
+        else:
+            # The call was skipped or cancelled because the lease is lost or the job has stopped, or it raised something
+            # like SystemExit.
             running.result()
 
     def _commit(self) -> None:

@@ -69,7 +69,7 @@ class PoolPartition:
         return self.at_end and not self.window
 
     def is_reading_past_a_run(self) -> bool:
-        """Tells whether all records read so far wait for their keys, so that the worker reads on to find other keys."""
+        """Tells whether no record is ready for its first attempt, so that the worker reads on to find other keys."""
         return not self.at_end and not self.window.untried() and self.window.room() > 0
 
     def next_read(self, permits: int, has_permit: bool, max_records: int) -> int:

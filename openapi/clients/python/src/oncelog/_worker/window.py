@@ -272,7 +272,7 @@ class Window:
         return bool(run and run.key and 0 < run.key.suspect < self._accepted and not self.room())
 
     def progress(self) -> Progress:
-        """Returns what can be committed. This is the only method whose cost grows with the number of runs."""
+        """Returns what can be committed. This is the only method that looks at every run."""
         position, runs = self.position(), [*self._runs, _SameKeyRange(self.next, self.next)]
         between = [(a.last + 1, b.first - 1) for a, b in pairwise(runs) if a.last + 1 < b.first]
         done, end = list[Range](), position + _MAX_AHEAD
