@@ -2,8 +2,8 @@
 //
 // - A "source" makes a topic accept incoming webhooks.
 // - A "push" makes the server post a consumer's records to a URL.
-// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is resent successfully or
-//   dismissed.
+// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is successfully resent or
+//   retried, or is dismissed or deleted.
 import { invalid, OncelogError } from "./errors.js";
 import { checkOptions } from "./options.js";
 import { recordsPath, startText } from "./reader.js";

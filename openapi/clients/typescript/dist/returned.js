@@ -1,5 +1,5 @@
-// Checks what handlers and the functions of transactions return. The client treats any return as a success, and ignores the value.
-// A returned error, or a list of promises, therefore suggests that the program is losing work.
+// Checks what handlers and the functions of transactions return. The client refuses a generator. It treats any other value as a
+// success, and ignores it. A returned error, or a list of promises, therefore suggests that the program is losing work.
 import { refuseReturnedGenerator } from "./generators.js";
 import { kindOf, warnOnce } from "./slips.js";
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */

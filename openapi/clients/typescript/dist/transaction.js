@@ -1,8 +1,9 @@
 // Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
 //
-// Unlike `send`, they are not batched in the background. The server recognises their retries by idempotency keys, and the client
-// makes up a random key if the program gives none. The exception is an `append` without a key to a gateway, which is a server that
-// stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
+// Unlike `send`, they are not batched in the background. The server recognises their retries by idempotency keys. With
+// `appendEach`, it takes the keys from the values. For the other writes, the client makes up a random key if the program gives
+// none. The exception is an `append` without a key to a gateway, which is a server that stores its records in Kafka: that uses a
+// producer id from the `IdPool` if it can.
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
 import { invalid } from "./errors.js";

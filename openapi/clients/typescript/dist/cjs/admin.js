@@ -5,8 +5,8 @@ exports.Admin = void 0;
 //
 // - A "source" makes a topic accept incoming webhooks.
 // - A "push" makes the server post a consumer's records to a URL.
-// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is resent successfully or
-//   dismissed.
+// - A "dead letter" is a copy of a record that a consumer has given up on. It is "open" until it is successfully resent or
+//   retried, or is dismissed or deleted.
 const errors_js_1 = require("./errors.js");
 const options_js_1 = require("./options.js");
 const reader_js_1 = require("./reader.js");

@@ -2,8 +2,8 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkReturned = checkReturned;
 exports.warnOfReturnedResult = warnOfReturnedResult;
-// Checks what handlers and the functions of transactions return. The client treats any return as a success, and ignores the value.
-// A returned error, or a list of promises, therefore suggests that the program is losing work.
+// Checks what handlers and the functions of transactions return. The client refuses a generator. It treats any other value as a
+// success, and ignores it. A returned error, or a list of promises, therefore suggests that the program is losing work.
 const generators_js_1 = require("./generators.js");
 const slips_js_1 = require("./slips.js");
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */

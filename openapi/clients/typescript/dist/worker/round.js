@@ -2,7 +2,7 @@
 // (serial.ts) creates a `Round` each time, and commits the batches that it returns.
 //
 // A batch is a page of records from one partition, together with its "results": the records that the handler of `transform`
-// returns.
+// passes to `tx.send`.
 import { decodeCopy } from "../record.js";
 import { busyMs } from "./claim_policy.js";
 /**

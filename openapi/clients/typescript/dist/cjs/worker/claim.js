@@ -118,8 +118,8 @@ class Claims {
         const { stop } = this.#job;
         if (this.#mayHaveStrays)
             await this.#findStrays();
-        // Wait until no renewal is overdue. A server before 0.10 cannot be told which leases to keep, so the claim would take over
-        // the worker's own expired leases.
+        // Wait until no renewal is overdue. A gateway, or a server before 0.10, cannot be told which leases to keep, so the claim
+        // would take over the worker's own expired leases.
         const unlisten = (0, abort_js_1.onAbort)(stop, () => this.#condition.notify());
         await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
         unlisten();

@@ -12,7 +12,7 @@ export interface RecordPage {
     at: number;
     /** True if the partition had no further records. */
     atEnd?: boolean;
-    /** True if the topic is closed, so no further records will come. */
+    /** True if the topic is closed and the page reaches the end of the partition, so no further records will come. */
     closed?: boolean;
     /** True if retention has deleted all offsets of the page. */
     trimmed?: boolean;

@@ -118,7 +118,10 @@ class PoolDispatcher {
         }
         return (high >>> 11) * 2 ** 32 + (low >>> 0);
     }
-    /** Claims partitions until the worker stops. It claims again when a permit is free, or when it has few busy partitions. */
+    /**
+     * Claims partitions until the worker stops. It claims again when a permit is free, or when the last claim has brought partitions
+     * and few are busy. Otherwise it claims again after `claimEveryMs`.
+     */
     async #claimLoop() {
         const { stop } = this.job;
         const hasFewBusyPartitions = () => [...this.#held.keys()].filter(({ idle, leaving }) => !idle && !leaving).length < this.#permits;

@@ -5,7 +5,7 @@ exports.Round = exports.roundMs = void 0;
 // (serial.ts) creates a `Round` each time, and commits the batches that it returns.
 //
 // A batch is a page of records from one partition, together with its "results": the records that the handler of `transform`
-// returns.
+// passes to `tx.send`.
 const record_js_1 = require("../record.js");
 const claim_policy_js_1 = require("./claim_policy.js");
 /**

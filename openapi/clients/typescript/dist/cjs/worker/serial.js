@@ -100,8 +100,8 @@ class SerialDispatcher {
         await this.#runRound(() => batches.pop());
     }
     /**
-     * Handles the batches that `next` returns, and commits them. If that takes longer than `busyMs`, the partitions that wait in the
-     * inbox are released, so that other workers can have them.
+     * Handles the batches that `next` returns, and commits them. If the handler calls take longer than `busyMs`, the partitions that
+     * wait in the inbox are released, so that other workers can have them.
      */
     async #runRound(next) {
         const began = performance.now();
