@@ -12,23 +12,27 @@ import (
 // stop fails all buffered records and all later writes. cause must be an *Error. The caller must hold no lock.
 func (p *Producer) stop(cause error) {
 	p.cancel(cause)
+	p.awaitStopWarning()
+}
+
+// awaitStopWarning returns only after a stop has been logged, even if another goroutine is logging it, because a program
+// may exit as soon as it gets the error. Package boundedlog limits that wait.
+//
+// Send must not call it. The log's handler may send with this producer, and would wait for the line that it is handling.
+func (p *Producer) awaitStopWarning() {
 	p.warnOnceIfStopped()
+	if p.hasBegunStopLog.Load() {
+		<-p.stopLogged
+	}
 }
 
 // warnOnceIfStopped logs that a failure has stopped the producer. Otherwise a service that ignores the results of Send
 // would run on and store nothing, without a word in its log.
 //
-// Every call returns only after the line has been logged, because a program may exit as soon as it gets the error.
-// Package boundedlog limits that wait.
-//
 // The caller must hold no lock, because the log's handler may send its lines with this producer.
 func (p *Producer) warnOnceIfStopped() {
 	cause := p.errIfStopped()
-	if cause == nil || cause.Code == CodeClosed {
-		return
-	}
-	if p.hasBegunStopLog.Swap(true) {
-		<-p.stopLogged
+	if cause == nil || cause.Code == CodeClosed || p.hasBegunStopLog.Swap(true) {
 		return
 	}
 	defer close(p.stopLogged)

@@ -144,8 +144,8 @@ func (h *sendingHandler) Enabled(_ context.Context, l slog.Level) bool { return 
 func (h *sendingHandler) WithAttrs([]slog.Attr) slog.Handler           { return h }
 
 func (h *sendingHandler) Handle(ctx context.Context, line slog.Record) error {
-	h.lines++
 	h.producer.Send(ctx, rec(line.Message))
+	h.lines++
 	return nil
 }
 
@@ -155,7 +155,11 @@ func TestLogMayUseTheProducerThatStops(t *testing.T) {
 		handler.producer = w.newImporter(producer.WithLogger(slog.New(handler)))
 		defer func() { _ = handler.producer.Close(t.Context()) }()
 
+		start := time.Now()
 		handler.producer.Send(t.Context(), recTo(-1, "invalid"))
+		if took := time.Since(start); took != 0 {
+			t.Errorf("Send took %v, want no time: the handler must not wait for the line that it is handling", took)
+		}
 		if handler.lines != 1 {
 			t.Errorf("got %d warnings, want 1", handler.lines)
 		}
