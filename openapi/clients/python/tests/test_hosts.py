@@ -259,13 +259,16 @@ class LogHandlerTest(Program):
         self.assertIn("the token begins with", said)
 
     def test_warning_of_a_proxy_does_not_loop_after_a_fork(self):
+        """Another thread logs the warning, so each process waits until its handler has written to a pipe."""
         code = """
-            store = lambda text: log.flush()
+            reader, writer = os.pipe()
+            store = lambda text: (log.flush(), os.write(writer, b"."))
             os.environ.update(ALL_PROXY="ftp://127.0.0.1", HTTP_PROXY="", http_proxy="", NO_PROXY="", no_proxy="")
             os.environ.pop("all_proxy", None)
             log = Client("http://oncelog.test")  # it makes no request
+            os.read(reader, 1)
             if not os.fork():
-                log.flush(), os._exit(0)
+                log.flush(), os.read(reader, 1), os._exit(0)
             sys.exit(os.wait()[1])
         """
         said = self.run_program(self.topic(), HEAD, self.HANDLER, code)
