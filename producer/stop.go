@@ -32,8 +32,11 @@ func (p *Producer) awaitStopWarning() {
 // The caller must hold no lock, because the log's handler may send its lines with this producer.
 func (p *Producer) warnOnceIfStopped() {
 	cause := p.errIfStopped()
-	if cause == nil || cause.Code == CodeClosed || p.hasBegunStopLog.Swap(true) {
+	if cause == nil || cause.Code == CodeClosed {
 		return
+	}
+	if p.hasBegunStopLog.Swap(true) {
+		return // another call is logging the stop, or has logged it
 	}
 	defer close(p.stopLogged)
 
