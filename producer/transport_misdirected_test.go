@@ -57,17 +57,21 @@ func (p *misdirectingProxy) startPoll(t *testing.T, c *producer.Client) (end fun
 	return func() { close(p.endPoll); noError(t, <-polled) }
 }
 
-// wantNewConnection checks that the client soon moves to a connection that is not refused, and stays there.
+// wantNewConnection starts to refuse the connections that the client has. It checks that the client soon moves to
+// another one, and stays there.
 func (p *misdirectingProxy) wantNewConnection(t *testing.T, c *producer.Client, maxRefusals int) {
 	t.Helper()
-	before, refusals := p.connections.Load(), 0
+	must[openapi.ProducerID](t)(c.AllocateProducer(t.Context()))
+	p.lastRefused.Store(p.connections.Load())
+
+	refusals := 0
 	for range 20 {
 		if _, err := c.AllocateProducer(t.Context()); err != nil {
 			refusals++
 		}
 	}
 
-	if opened := p.connections.Load() - before; refusals < 1 || refusals > maxRefusals || opened > 3 {
+	if opened := p.connections.Load() - p.lastRefused.Load(); refusals < 1 || refusals > maxRefusals || opened > 3 {
 		t.Errorf("20 requests got %d refusals and opened %d connections, want 1 to %d, and at most 3",
 			refusals, opened, maxRefusals)
 	}
@@ -114,9 +118,6 @@ func TestClientLeavesAConnectionAfterA421(t *testing.T) {
 			c := proxy.newClient(t, tt.programsTransport)
 			defer proxy.startPoll(t, c)()
 
-			must[openapi.ProducerID](t)(c.AllocateProducer(t.Context()))
-			proxy.lastRefused.Store(proxy.connections.Load())
-
 			proxy.wantNewConnection(t, c, tt.maxRefusals)
 		})
 	}
@@ -128,9 +129,6 @@ func TestClientLeavesAnIdleConnectionAfterA421(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			proxy := startMisdirectingProxy(t, true)
 			c := proxy.newClient(t, programsTransport)
-
-			must[openapi.ProducerID](t)(c.AllocateProducer(t.Context()))
-			proxy.lastRefused.Store(proxy.connections.Load())
 
 			proxy.wantNewConnection(t, c, 2)
 		})
