@@ -7,8 +7,8 @@ from typing import NamedTuple
 
 from ._server import invalid
 
-#: The texts that each place may have, or conditions of the form "PLACE=TEXT". A place selects a part of a record, such
-#: as "body:/type".
+#: A filter on the parts of a record. A "place", such as "body:/type", selects a part. The filter is a mapping from each
+#: place to the texts that it may have, or one or more conditions of the form "PLACE=TEXT".
 Where = Mapping[str, str | Iterable[str]] | Iterable[str] | str
 
 

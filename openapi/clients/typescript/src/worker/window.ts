@@ -43,9 +43,8 @@ interface PerKeyQueue {
   first: SameKeyRange;
   last: SameKeyRange;
   /**
-   * This is 0 unless a record of the key has become a dead letter since the key's last success. It is then the `firstFailed` of
-   * the first such record. If an attempt with a higher number succeeds, the handler works, and the fault lies with this key. See
-   * `isHopeless`.
+   * The `firstFailed` of the key's first dead letter since its last success, or 0 if it has none. If an attempt
+   * with a higher number succeeds, the handler works, and the fault lies with this key. See `isHopeless`.
    */
   suspect: number;
 }
@@ -236,7 +235,7 @@ export class Window {
 
   /**
    * Marks the first record of a run as done. `accepted` is false if the handler has not succeeded with it, as when it was erased
-   * or trimmed. Only a success closes the circuit breaker.
+   * or trimmed. A success also closes the circuit breaker.
    */
   finish(offset: number, accepted: boolean): void {
     const run = this.#byFirst.get(offset);

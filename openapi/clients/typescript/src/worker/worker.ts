@@ -95,8 +95,8 @@ async function prepare(job: Job, transforms: boolean): Promise<void> {
     if (deadLetterTopic !== undefined) await checkDeadLetterTopic(server, deadLetterTopic, stop);
     const limits = await fetchLimits(server, Infinity, stop);
     if (concurrency > 1) limits.require("done", "concurrency", "0.7"); // its commits list the offsets that are `done`
-    // A gateway cannot close topics, but it splits up a crashed worker's partitions only if claims have `untilClosed`. So the
-    // field is also sent to every server that releases by generation, all of which accept it.
+    // `untilClosed` ends a claim's wait once a closed topic is consumed. It also makes the server split up a crashed worker's
+    // partitions, so a gateway needs it too, although it cannot close topics. Every server with the capability "release" accepts it.
     if (limits.closesTopics || limits.releasesByGeneration) claim.untilClosed = true;
     job.onGateway = limits.isGateway;
     job.takesPositions = limits.takesPositions;

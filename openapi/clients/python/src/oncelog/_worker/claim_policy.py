@@ -168,7 +168,8 @@ class ClaimPolicy:
             partitions = self._partitions_for_handler_speed(now, free_permits)
             self._had_slow_call = False
 
-            # If the records do not fit into the response, the server needs a second write to take partitions back.
+            # Ask for no more records than fit into the response. The server would otherwise need a second write to
+            # release the surplus partitions.
             calls_to_fill = min(free_permits, max_records, _MAX_CLAIMED, max_bytes // self._bytes_per_record)
             leaves_calls_free = partitions * self._records_per_partition < calls_to_fill
             can_claim_several = self.releases_by_generation and self._partitions_seen > 1

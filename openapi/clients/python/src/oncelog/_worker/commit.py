@@ -4,7 +4,8 @@ A commit stores a partition's position, and any later offsets that are "done" al
 renewal is a commit of the unchanged position. The server "fences" a lease that has ended, by refusing its commits.
 
 A write takes as long for many partitions as for one, so they share a request. If the server refuses it because of one
-partition, the others are sent again without that one. A worker has one commit in flight at a time.
+partition, the others are sent again without that one. A worker has one commit in flight at a time, except that it
+stores the dead letters of different partitions in parallel.
 """
 
 from __future__ import annotations
@@ -30,8 +31,7 @@ from .window import Progress
 
 MAX_COMMITS = 1_000  # in one transaction
 
-# Fractions of a lease's duration. A lease is renewed after the first. After the second, its renewal joins any commit
-# that is sent anyway.
+# A lease is renewed after a third of its duration. After a sixth, its renewal joins any commit that is sent anyway.
 _RENEW_AT, _PIGGYBACK_AT = 1 / 3, 1 / 6
 _MAX_DEAD_LETTERS, _MAX_DEAD_LETTER_BYTES = 100, 256 << 10  # in one transaction
 _MAX_DEAD_LETTER_REQUESTS = 16
@@ -270,7 +270,7 @@ def _confirm(lease: PartitionLease, reached: Progress, began: float) -> None:
 
 
 def _continues(position: Mapping[str, Any], lease: PartitionLease) -> bool:
-    """Tells whether a position on the server still belongs to the lease, and includes its last transaction."""
+    """Tells whether the server's state of a partition still belongs to the lease, and includes its last transaction."""
     is_same_lease = (position["partition"], position["generation"]) == (lease.partition, lease.generation)
     return is_same_lease and (lease.after is None or _has_finished(position, lease.after))
 

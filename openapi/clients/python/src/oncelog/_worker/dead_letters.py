@@ -51,9 +51,9 @@ def dead_letter_variants(
 ) -> Iterator[Outgoing]:
     """Returns the variants of a dead letter, to be tried in order. Its headers say where it is from and why.
 
-    The first variant is an exact copy of the record. A record that barely fits leaves no space for the added headers,
-    and would block its partition forever. So the second variant has only those headers and the record key, and the
-    third is as short as possible.
+    The first variant has the record's key, value and headers. A record that barely fits leaves no space for the added
+    headers, and would block its partition forever. So the second variant has only those headers and the record key, and
+    the third is as short as possible.
     """
     added = {"oncelog-origin": origin, "oncelog-error": reason, "oncelog-consumer": consumer}
     headers = [(h["name"], h["value"]) for h in record["headers"] if h["name"] not in added] + list(added.items())

@@ -138,8 +138,8 @@ class RoundCommit:
 def _is_committed(lease: PartitionLease, offset: int) -> bool:
     """Tells whether the record at an offset is committed.
 
-    The server refuses the retry of a transaction that it has forgotten, but the position in its error shows whether the
-    transaction was stored.
+    A gateway remembers only the last few transactions of each partition, and refuses the retry of an older one with
+    "offset-behind". The error's `nextOffset` then shows whether that transaction was stored.
     """
     if isinstance(lease.lost, Error) and lease.lost.code == "offset-behind":
         return bool(lease.lost.problem.get("nextOffset") == offset + 1)

@@ -77,9 +77,12 @@ export declare class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time, so a worker
-     * that wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
-     * worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other programs.
+     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time. With nearby
+     * brokers, they can take just under `fastWriteMs`. The worker would then write as often as it does to a local disk, and get less
+     * done than with slower brokers.
+     *
+     * A concurrent worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other
+     * programs.
      */
     noteWrite(now: number, ms: number): void;
 }

@@ -112,7 +112,8 @@ class ClaimPolicy {
      */
     planClaim(now, freePermits, maxRecords) {
         const partitions = this.partitionsForHandlerSpeed(now, freePermits);
-        // If the records do not fit into the response, the server needs a second write to take partitions back.
+        // Ask for no more records than fit into the response. The server would otherwise need a second write to release the surplus
+        // partitions.
         const callsToFill = Math.min(freePermits, maxRecords, maxPartitionsPerClaim, Math.floor(this.maxBytes(now) / this.#charsPerRecord));
         const leavesCallsFree = partitions * this.#recordsPerPartition < callsToFill;
         // With fast writes, small claims use up the free permits soon enough, whereas one wide claim could take all of a small topic
@@ -220,9 +221,12 @@ class ClaimPolicy {
     /**
      * Notes how long a successful commit or transaction took.
      *
-     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time, so a worker
-     * that wrote as often as it does to a local disk would get less done with nearby brokers than with distant ones. A concurrent
-     * worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other programs.
+     * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time. With nearby
+     * brokers, they can take just under `fastWriteMs`. The worker would then write as often as it does to a local disk, and get less
+     * done than with slower brokers.
+     *
+     * A concurrent worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other
+     * programs.
      */
     noteWrite(now, ms) {
         this.#writeTimes.add(now, this.#isSerialOnGateway ? Math.max(ms, fastWriteMs) : ms);

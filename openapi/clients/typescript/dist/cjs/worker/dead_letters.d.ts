@@ -9,8 +9,9 @@ export declare function checkDeadLetterTopic(server: Server, topic: string, sign
  * Returns three variants of a record's dead letter, to be tried in order. Their headers say where the record is from, and why it
  * has failed.
  *
- * The first variant is an exact copy. A record near the size limit leaves no space for the added headers, and would block its
- * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
+ * The first variant has the record's key, value and headers. A record near the size limit leaves no space for the added headers,
+ * and would block its partition forever. So the second variant has only those headers and the record key, and the third is as short
+ * as possible.
  */
 export declare function deadLetterVariants(topic: string, record: Schemas["StoredRecord"], origin: string, consumer: string, error: unknown): Outgoing[];
 /**

@@ -30,8 +30,9 @@ async function checkDeadLetterTopic(server, topic, signal) {
  * Returns three variants of a record's dead letter, to be tried in order. Their headers say where the record is from, and why it
  * has failed.
  *
- * The first variant is an exact copy. A record near the size limit leaves no space for the added headers, and would block its
- * partition forever. So the second variant has only those headers and the record key, and the third is as short as possible.
+ * The first variant has the record's key, value and headers. A record near the size limit leaves no space for the added headers,
+ * and would block its partition forever. So the second variant has only those headers and the record key, and the third is as short
+ * as possible.
  */
 function deadLetterVariants(topic, record, origin, consumer, error) {
     const { keyBase64, value, valueText, valueBase64, contentType } = record;

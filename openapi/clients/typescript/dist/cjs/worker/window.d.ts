@@ -62,7 +62,7 @@ export declare class Window {
     wake(offset: number): void;
     /**
      * Marks the first record of a run as done. `accepted` is false if the handler has not succeeded with it, as when it was erased
-     * or trimmed. Only a success closes the circuit breaker.
+     * or trimmed. A success also closes the circuit breaker.
      */
     finish(offset: number, accepted: boolean): void;
     /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */

@@ -185,7 +185,7 @@ class Window {
     }
     /**
      * Marks the first record of a run as done. `accepted` is false if the handler has not succeeded with it, as when it was erased
-     * or trimmed. Only a success closes the circuit breaker.
+     * or trimmed. A success also closes the circuit breaker.
      */
     finish(offset, accepted) {
         const run = this.#byFirst.get(offset);
