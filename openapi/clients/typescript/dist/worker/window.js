@@ -42,11 +42,11 @@ export class Window {
     #retries = [];
     #attempts = 0;
     /** The highest number of an attempt that has succeeded. */
-    #accepted = 0;
+    #newestAcceptedAttempt = 0;
     /** The number of first attempts that have failed since the last success. */
-    #failed = 0;
+    #failedFirstAttempts = 0;
     /** How many more first attempts must succeed before the window is no longer wary. */
-    #wary = 0;
+    #successesNeeded = 0;
     #tookNewest = false;
     /**
      * `first` is the offset at which the claim starts, and `done` has the later offsets that are already done. `maxRanges` is the
@@ -83,14 +83,14 @@ export class Window {
     }
     /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
     get braked() {
-        return this.#failed >= brakeAfter;
+        return this.#failedFirstAttempts >= brakeAfter;
     }
     /**
      * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
      * records are ready. That lets `take` try newer records beyond the burst.
      */
     get wary() {
-        return this.#wary > 0;
+        return this.#successesNeeded > 0;
     }
     /**
      * Opens a record, unless it is open or done already. Records must come in ascending order. Returns false if it does not
@@ -153,7 +153,7 @@ export class Window {
         if (!run)
             return undefined;
         run.state = "in flight";
-        run.began = ++this.#attempts;
+        run.lastAttempt = ++this.#attempts;
         return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
     }
     /** Counts a failed attempt, and delays the record until `wake` is called. It ignores a record that is not in flight. */
@@ -164,9 +164,9 @@ export class Window {
         run.state = "delayed";
         if (run.failures++ > 0)
             return;
-        run.firstFailed = this.#attempts;
-        this.#wary = waryFor;
-        this.#failed++;
+        run.firstFailedAtAttempt = this.#attempts;
+        this.#successesNeeded = waryFor;
+        this.#failedFirstAttempts++;
         this.#failing++;
     }
     /** Like `fail`, but counts no failure. It is for a record whose attempt was never made. */
@@ -198,7 +198,7 @@ export class Window {
         this.#length--;
         this.#byFirst.delete(offset);
         run.state = "queued";
-        run.failures = run.began = 0;
+        run.failures = run.lastAttempt = 0;
         if (++run.first <= run.last)
             this.#byFirst.set(run.first, run);
         else
@@ -207,11 +207,11 @@ export class Window {
         if (following && wasFirstOfKey)
             this.#makeReady(following);
     }
-    /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
     giveUp(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.key && run.failures > 0)
-            run.key.suspect ||= run.firstFailed;
+            run.key.failingSinceAttempt ||= run.firstFailedAtAttempt;
         this.finish(offset, false);
     }
     /**
@@ -219,8 +219,8 @@ export class Window {
      * general outage.
      */
     isHopeless(offset) {
-        const suspect = this.#byFirst.get(offset)?.key?.suspect ?? 0;
-        return suspect > 0 && this.#accepted > suspect;
+        const failingSince = this.#byFirst.get(offset)?.key?.failingSinceAttempt ?? 0;
+        return failingSince > 0 && this.#newestAcceptedAttempt > failingSince;
     }
     /**
      * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
@@ -231,7 +231,7 @@ export class Window {
     }
     /** Closes the circuit breaker. */
     unbrake() {
-        this.#failed = 0;
+        this.#failedFirstAttempts = 0;
     }
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
     progress() {
@@ -254,7 +254,16 @@ export class Window {
     }
     #open(offset, id) {
         const key = id === undefined ? undefined : this.#keys.get(id);
-        const run = { first: offset, last: offset, key, nextOfKey: undefined, state: "queued", failures: 0, began: 0, firstFailed: 0 };
+        const run = {
+            first: offset,
+            last: offset,
+            key,
+            nextOfKey: undefined,
+            state: "queued",
+            failures: 0,
+            lastAttempt: 0,
+            firstFailedAtAttempt: 0,
+        };
         this.#runs.add(run);
         this.#byFirst.set(offset, run);
         if (!this.#lowest) {
@@ -269,7 +278,7 @@ export class Window {
             return;
         }
         if (id !== undefined) {
-            run.key = { id, first: run, last: run, suspect: 0 };
+            run.key = { id, first: run, last: run, failingSinceAttempt: 0 };
             this.#keys.set(id, run.key);
         }
         this.#makeReady(run);
@@ -293,12 +302,12 @@ export class Window {
         return run;
     }
     #noteAccepted(run) {
-        this.#accepted = Math.max(this.#accepted, run.began);
+        this.#newestAcceptedAttempt = Math.max(this.#newestAcceptedAttempt, run.lastAttempt);
         this.unbrake();
         if (run.failures === 0 && this.wary)
-            this.#wary--;
+            this.#successesNeeded--;
         if (run.key)
-            run.key.suspect = 0;
+            run.key.failingSinceAttempt = 0;
     }
     #makeReady(run) {
         this.#readyQueueFor(run).splice(this.#sortedIndex(run), 0, run);

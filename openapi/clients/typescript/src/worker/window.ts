@@ -32,9 +32,9 @@ interface SameKeyRange {
   state: "queued" | "ready" | "in flight" | "delayed";
   failures: number;
   /** The number of the record's latest attempt. The window numbers all attempts in the order of their starts. */
-  began: number;
+  lastAttempt: number;
   /** How many attempts had started in the window when the record first failed. */
-  firstFailed: number;
+  firstFailedAtAttempt: number;
 }
 
 /** The runs of one record key that have open records, as a linked list in offset order. */
@@ -43,10 +43,10 @@ interface PerKeyQueue {
   first: SameKeyRange;
   last: SameKeyRange;
   /**
-   * The `firstFailed` of the key's first dead letter since its last success, or 0 if it has none. If an attempt
+   * The `firstFailedAtAttempt` of the key's first dead letter since its last success, or 0 if it has none. If an attempt
    * with a higher number succeeds, the handler works, and the fault lies with this key. See `isHopeless`.
    */
-  suspect: number;
+  failingSinceAttempt: number;
 }
 
 /** A record that `take` has started. */
@@ -86,11 +86,11 @@ export class Window {
   readonly #retries: SameKeyRange[] = [];
   #attempts = 0;
   /** The highest number of an attempt that has succeeded. */
-  #accepted = 0;
+  #newestAcceptedAttempt = 0;
   /** The number of first attempts that have failed since the last success. */
-  #failed = 0;
+  #failedFirstAttempts = 0;
   /** How many more first attempts must succeed before the window is no longer wary. */
-  #wary = 0;
+  #successesNeeded = 0;
   #tookNewest = false;
 
   /**
@@ -135,7 +135,7 @@ export class Window {
 
   /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
   get braked(): boolean {
-    return this.#failed >= brakeAfter;
+    return this.#failedFirstAttempts >= brakeAfter;
   }
 
   /**
@@ -143,7 +143,7 @@ export class Window {
    * records are ready. That lets `take` try newer records beyond the burst.
    */
   get wary(): boolean {
-    return this.#wary > 0;
+    return this.#successesNeeded > 0;
   }
 
   /**
@@ -206,7 +206,7 @@ export class Window {
     }
     if (!run) return undefined;
     run.state = "in flight";
-    run.began = ++this.#attempts;
+    run.lastAttempt = ++this.#attempts;
     return { offset: run.first, key: run.key?.id, failures: run.failures, newest: run.failures === 0 && this.#tookNewest };
   }
 
@@ -216,9 +216,9 @@ export class Window {
     if (run?.state !== "in flight") return;
     run.state = "delayed";
     if (run.failures++ > 0) return;
-    run.firstFailed = this.#attempts;
-    this.#wary = waryFor;
-    this.#failed++;
+    run.firstFailedAtAttempt = this.#attempts;
+    this.#successesNeeded = waryFor;
+    this.#failedFirstAttempts++;
     this.#failing++;
   }
 
@@ -247,17 +247,17 @@ export class Window {
     this.#length--;
     this.#byFirst.delete(offset);
     run.state = "queued";
-    run.failures = run.began = 0;
+    run.failures = run.lastAttempt = 0;
     if (++run.first <= run.last) this.#byFirst.set(run.first, run);
     else this.#close(run);
     const following = run.key && this.#firstOpen(run.key);
     if (following && wasFirstOfKey) this.#makeReady(following);
   }
 
-  /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */
+  /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
   giveUp(offset: number): void {
     const run = this.#byFirst.get(offset);
-    if (run?.key && run.failures > 0) run.key.suspect ||= run.firstFailed;
+    if (run?.key && run.failures > 0) run.key.failingSinceAttempt ||= run.firstFailedAtAttempt;
     this.finish(offset, false);
   }
 
@@ -266,8 +266,8 @@ export class Window {
    * general outage.
    */
   isHopeless(offset: number): boolean {
-    const suspect = this.#byFirst.get(offset)?.key?.suspect ?? 0;
-    return suspect > 0 && this.#accepted > suspect;
+    const failingSince = this.#byFirst.get(offset)?.key?.failingSinceAttempt ?? 0;
+    return failingSince > 0 && this.#newestAcceptedAttempt > failingSince;
   }
 
   /**
@@ -280,7 +280,7 @@ export class Window {
 
   /** Closes the circuit breaker. */
   unbrake(): void {
-    this.#failed = 0;
+    this.#failedFirstAttempts = 0;
   }
 
   /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
@@ -303,7 +303,16 @@ export class Window {
 
   #open(offset: number, id: string | number | undefined): void {
     const key = id === undefined ? undefined : this.#keys.get(id);
-    const run: SameKeyRange = { first: offset, last: offset, key, nextOfKey: undefined, state: "queued", failures: 0, began: 0, firstFailed: 0 };
+    const run: SameKeyRange = {
+      first: offset,
+      last: offset,
+      key,
+      nextOfKey: undefined,
+      state: "queued",
+      failures: 0,
+      lastAttempt: 0,
+      firstFailedAtAttempt: 0,
+    };
     this.#runs.add(run);
     this.#byFirst.set(offset, run);
     if (!this.#lowest) {
@@ -318,7 +327,7 @@ export class Window {
       return;
     }
     if (id !== undefined) {
-      run.key = { id, first: run, last: run, suspect: 0 };
+      run.key = { id, first: run, last: run, failingSinceAttempt: 0 };
       this.#keys.set(id, run.key);
     }
     this.#makeReady(run);
@@ -340,10 +349,10 @@ export class Window {
   }
 
   #noteAccepted(run: SameKeyRange): void {
-    this.#accepted = Math.max(this.#accepted, run.began);
+    this.#newestAcceptedAttempt = Math.max(this.#newestAcceptedAttempt, run.lastAttempt);
     this.unbrake();
-    if (run.failures === 0 && this.wary) this.#wary--;
-    if (run.key) run.key.suspect = 0;
+    if (run.failures === 0 && this.wary) this.#successesNeeded--;
+    if (run.key) run.key.failingSinceAttempt = 0;
   }
 
   #makeReady(run: SameKeyRange): void {

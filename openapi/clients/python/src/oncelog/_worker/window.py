@@ -49,8 +49,8 @@ class _SameKeyRange:
     key: _PerKeyQueue | None = None  # None if the record has no key
     state: Literal["queued", "ready", "in flight", "delayed"] = "queued"
     failures: int = 0
-    began: int = 0  # the number of its newest attempt; the window numbers all attempts in the order of their start
-    first_failed: int = 0  # the number of the window's newest attempt when it first failed
+    last_attempt: int = 0  # the number of its newest attempt; the window numbers all attempts as they start
+    first_failed_at_attempt: int = 0  # the number of the window's newest attempt when it first failed
 
 
 @dataclass(eq=False, slots=True)
@@ -59,7 +59,8 @@ class _PerKeyQueue:
 
     hashed: int  # two keys with one hash merely wait for each other
     runs: list[_SameKeyRange]
-    suspect: int = 0  # the `first_failed` of the key's first dead letter since its last success, or 0
+    # The `first_failed_at_attempt` of the key's first dead letter since its last success, or 0 if it has none.
+    failing_since_attempt: int = 0
 
 
 def may_retry(retrying: int, permits: int) -> bool:
@@ -89,9 +90,9 @@ class Window:
         self._untried: list[tuple[int, int]] = []
         self._retries: list[tuple[int, int]] = []
         self._attempts = 0  # how many attempts have begun; this also numbers them
-        self._accepted = 0  # the highest number of an attempt that has succeeded
-        self._failed = 0  # first attempts that have failed since the last success
-        self._wary = 0  # how many more first attempts must succeed
+        self._newest_accepted_attempt = 0  # the highest number of an attempt that has succeeded
+        self._failed_first_attempts = 0  # first attempts that have failed since the last success
+        self._successes_needed = 0  # how many more first attempts must succeed
         self._took_newest = False  # the last untried record that `take` returned was the newest, not the oldest
         self.pass_to(first)
 
@@ -199,15 +200,15 @@ class Window:
             return None
         self._attempts += 1
         run = self._by_first[offset]
-        run.state, run.began = "in flight", self._attempts
+        run.state, run.last_attempt = "in flight", self._attempts
         return offset, failures > 0
 
     def fail(self, offset: int) -> None:
         """Delays a record whose attempt has failed, until `wake`."""
         if (run := self._by_first.get(offset)) and run.state == "in flight":
             if not run.failures:
-                run.first_failed, self._wary = self._attempts, _WARY_FOR
-                self._failed += 1
+                run.first_failed_at_attempt, self._successes_needed = self._attempts, _WARY_FOR
+                self._failed_first_attempts += 1
                 self.failing += 1
             run.state = "delayed"
             run.failures += 1
@@ -236,7 +237,7 @@ class Window:
         was_first_of_key = run.state != "queued"
         self._records -= 1
         self.failing -= run.failures > 0
-        run.first, run.failures, run.began, run.state = offset + 1, 0, 0, "queued"
+        run.first, run.failures, run.last_attempt, run.state = offset + 1, 0, 0, "queued"
         if run.first <= run.last:
             self._by_first[run.first] = run
         else:
@@ -250,16 +251,17 @@ class Window:
         return True
 
     def _note_accepted(self, run: _SameKeyRange) -> None:
-        self._accepted, self._failed = max(self._accepted, run.began), 0
+        self._newest_accepted_attempt = max(self._newest_accepted_attempt, run.last_attempt)
+        self._failed_first_attempts = 0
         if not run.failures:
-            self._wary = max(0, self._wary - 1)
+            self._successes_needed = max(0, self._successes_needed - 1)
         if run.key:
-            run.key.suspect = 0
+            run.key.failing_since_attempt = 0
 
     def give_up(self, offset: int) -> None:
         """Finishes a record that has become a dead letter."""
-        if (run := self._by_first.get(offset)) and run.key and run.failures and not run.key.suspect:
-            run.key.suspect = run.first_failed
+        if (run := self._by_first.get(offset)) and run.key and run.failures and not run.key.failing_since_attempt:
+            run.key.failing_since_attempt = run.first_failed_at_attempt
         self.finish(offset, accepted=False)
 
     def sheds(self, offset: int) -> bool:
@@ -269,7 +271,8 @@ class Window:
         Retrying each record of such a key to the end would keep the window full, and so hold up all other keys.
         """
         run = self._by_first.get(offset)
-        return bool(run and run.key and 0 < run.key.suspect < self._accepted and not self.room())
+        failing_since = run.key.failing_since_attempt if run and run.key else 0
+        return 0 < failing_since < self._newest_accepted_attempt and not self.room()
 
     def progress(self) -> Progress:
         """Returns what can be committed. This is the only method that looks at every run."""
@@ -286,11 +289,11 @@ class Window:
 
     def wary(self) -> bool:
         """Tells whether any of the last ten first attempts has failed. The worker should then keep reading ahead."""
-        return self._wary > 0
+        return self._successes_needed > 0
 
     def braked(self) -> bool:
         """Tells whether so many first attempts have failed in a row that only one attempt a second should start."""
-        return self._failed >= _BRAKE_AFTER
+        return self._failed_first_attempts >= _BRAKE_AFTER
 
     def unbrake(self) -> None:
-        self._failed = 0
+        self._failed_first_attempts = 0

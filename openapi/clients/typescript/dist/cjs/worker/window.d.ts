@@ -65,7 +65,7 @@ export declare class Window {
      * or trimmed. A success also closes the circuit breaker.
      */
     finish(offset: number, accepted: boolean): void;
-    /** Finishes a record that has become a dead letter, and marks its key as suspect; see `isHopeless`. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
     giveUp(offset: number): void;
     /**
      * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
