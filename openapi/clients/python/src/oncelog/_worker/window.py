@@ -92,7 +92,7 @@ class Window:
         self._attempts = 0  # how many attempts have begun; this also numbers them
         self._newest_accepted_attempt = 0  # the highest number of an attempt that has succeeded
         self._failed_first_attempts = 0  # first attempts that have failed since the last success
-        self._successes_needed = 0  # how many more first attempts must succeed
+        self._successes_needed = 0  # how many more first attempts must succeed before `wary` turns false
         self._took_newest = False  # the last untried record that `take` returned was the newest, not the oldest
         self.pass_to(first)
 
@@ -252,7 +252,7 @@ class Window:
 
     def _note_accepted(self, run: _SameKeyRange) -> None:
         self._newest_accepted_attempt = max(self._newest_accepted_attempt, run.last_attempt)
-        self._failed_first_attempts = 0
+        self.unbrake()
         if not run.failures:
             self._successes_needed = max(0, self._successes_needed - 1)
         if run.key:

@@ -222,8 +222,8 @@ class ClaimPolicy {
      * Notes how long a successful commit or transaction took.
      *
      * For a serial worker, a gateway's writes always count as slow. A gateway makes a consumer's writes one at a time. With nearby
-     * brokers, they can take just under `fastWriteMs`. The worker would then write as often as it does to a local disk, and get less
-     * done than with slower brokers.
+     * brokers, they can take just under `fastWriteMs`. If they counted as fast, the worker would write as often as it does to a local
+     * disk, and get less done than with slower brokers.
      *
      * A concurrent worker uses the real durations, because it would otherwise make wide claims, and take most of a burst from other
      * programs.
