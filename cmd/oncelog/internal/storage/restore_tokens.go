@@ -105,7 +105,7 @@ func isDataDir(dir string) bool {
 	}
 
 	info, err := os.Stat(dir)
-	served, errServed := os.Stat(cmp.Or(os.Getenv("ONCELOG_DATA"), "oncelog-data"))
+	served, errServed := os.Stat(cmp.Or(os.Getenv("ONCELOG_DATA"), os.Getenv("ONCELOG_DEFAULT_DATA"), "oncelog-data"))
 	return err == nil && errServed == nil && os.SameFile(info, served)
 }
 
