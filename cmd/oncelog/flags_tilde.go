@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -9,26 +10,29 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// literalTildeWarning explains a path that begins with ~. No shell expands that in --data=~/store, a quoted variable or
-// a config file. Neither may oncelog, because a server that has used such a path would start with an empty store.
-const literalTildeWarning = "a path begins with ~, which is taken literally, and not as a home directory"
-
-// pathsWithLiteralTilde returns the full paths of a command's files and directories that were given with a leading ~.
-func pathsWithLiteralTilde(command *kong.Context) (paths []string) {
+// rejectUnexpandedTildes returns an error if the path of a file or a directory begins with ~. No shell expands that in
+// --data=~/store, a quoted variable or a config file, so the store would depend on the working directory. oncelog must
+// not expand it either, because a server that already has its data in such a path would start with an empty store.
+func rejectUnexpandedTildes(command *kong.Context) error {
 	values := slices.Clone(command.Selected().Positional)
 	for _, flag := range command.Flags() {
 		values = append(values, flag.Value)
 	}
 
 	for _, value := range values {
-		if !isPathValue(value) || !strings.HasPrefix(value.Target.String(), "~") {
+		path := value.Target.String()
+		if !isPathValue(value) || !strings.HasPrefix(path, "~") {
 			continue
 		}
-		if path, err := filepath.Abs(value.Target.String()); err == nil {
-			paths = append(paths, path)
+
+		literal, err := filepath.Abs(path)
+		if err != nil {
+			return err
 		}
+		return fmt.Errorf("%s is %q, but nothing expands the ~ there; write the full path. "+
+			"If you have used this path before, the files are at %s", value.ShortSummary(), path, literal)
 	}
-	return paths
+	return nil
 }
 
 // isPathValue reports whether the help shows a flag or an argument as a file or a directory.
