@@ -9,7 +9,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// push set must name each setting that it drops.
+// push set refuses to drop a setting, and names each one.
 func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
 	t.Parallel()
 	in, moved, g := newInbox(t), newInbox(t), newServerProcess(t, "--push-allow", "127.0.0.1")
@@ -33,16 +33,27 @@ func TestPushUpdateKeepsWhatSetDrops(t *testing.T) {
 	g.appendRecords("t", 0, textRecord("signed"))
 	moved.awaitDelivery(textContentTypePrefix + "signed")
 
-	g.wantOutputMatches(exitOK, "push set t shop "+moved.URL+" --concurrency 4", `^oncelog: warning: the push had --dead-letter-topic dead, .*
-.* had --rate 500/s, .*
-.* had a signing secret .*
-.* had --timeout 5s, .*
-.* had the header x-shop .*
-.* use oncelog push update
-`)
+	set := "push set t shop " + moved.URL + " --concurrency 4"
+	g.wantOutputMatches(exitFailure, set, "would lose --dead-letter-topic dead, --rate 500/s, the signing secret .*, "+
+		"--timeout 5s, the header x-shop .* use oncelog push update; .* --replace")
+	g.wantOutputMatches(exitOK, "push show t shop -o json", `"secretCount":1,.*"concurrency":16`)
+	g.wantOutputMatches(exitOK, set+" --replace -o json", `^\{.*"secretCount":0,.*"concurrency":4`)
 }
 
-// source set must name each setting that it drops.
+func TestPushSetKeepsEachPlaceOfAFilter(t *testing.T) {
+	t.Parallel()
+	in, g := newInbox(t), newServerProcess(t, "--push-allow", "127.0.0.1")
+	g.oncelog("topic", "create", "t")
+	set := "push set t acme " + in.URL + " -o json"
+	const tenant, kind = " --filter key=acme", " --filter body:/type=paid"
+
+	g.wantOutputMatches(exitOK, set+tenant+kind, `^\{`)
+	g.wantOutputMatches(exitFailure, set, "would lose --filter body:/type=paid, --filter key=acme;")
+	g.wantOutputMatches(exitFailure, set+kind, "would lose --filter key=acme;")
+	g.wantOutputMatches(exitOK, set+tenant+" --filter body:/type=sent --timeout 5s", `^\{.*"sent".*"timeoutMs":5000`)
+}
+
+// source set refuses to drop a setting, and names each one.
 func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -53,7 +64,9 @@ func TestSourceUpdateKeepsWhatSetDrops(t *testing.T) {
 		`"keyFrom":"body:/customer","header":"X-Sig","verifyToken":"hidden","secretCount":2`)
 	g.wantOutputMatches(exitUsage, "source update t", "nothing to change")
 	g.wantOutputMatches(exitUsage, "source update t --clear secret", "cannot clear")
-	g.wantOutputMatches(exitOK, set, `^.* had --key-from body:/customer, .*\n.* had --verify-token …, .*\n.* use oncelog source update\n`)
+	g.wantOutputMatches(exitFailure, set, "would lose --key-from body:/customer, --verify-token …; .* use oncelog source update")
+	g.wantOutputMatches(exitOK, "source show t -o json", `"keyFrom":"body:/customer"`)
+	g.wantOutputMatches(exitOK, set+" --replace -o json", `"body:/id","header":"X-Sig","secretCount":1`)
 }
 
 // A key in Latin-1 must not be taken for the key that has U+FFFD in the place of its umlaut.

@@ -200,7 +200,7 @@ func TestCommandsOfAConcurrentPush(t *testing.T) {
 	set(exitFailure, "concurrency", "--concurrency", "65")
 	set(exitFailure, "concurrency", "--concurrency", "0")
 	set(exitOK, "no --key-from", "--concurrency", "4")
-	set(exitOK, "had --concurrency 4")
+	set(exitFailure, "would lose --concurrency 4")
 	g.oncelog("source", "set", "t", "--preset", "standard", "--secret-file", secret, "--key-from", "body:/customer")
 	set(exitOK, "", "--concurrency", "4")
 
