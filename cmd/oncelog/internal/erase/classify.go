@@ -1,6 +1,7 @@
 package erase
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -22,8 +23,8 @@ const (
 	// Accented means that a combining accent follows the match and makes it a different word, as when a search
 	// for Rene finds René. The record is kept.
 	Accented
-	// Adjoining means that the match is only part of a longer word, such as cus_17 in cus_170, and --partial
-	// was not given. The record is kept.
+	// Adjoining means that the match is only part of a longer word, such as cus_17 in cus_170 or anna in
+	// mary.anna, and --partial was not given. The record is kept.
 	Adjoining
 	// Matching means that the record is a true match. Only such records are erased.
 	Matching
@@ -89,9 +90,10 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 
 	best := Unseen
 	for _, field := range fields {
+		plusIsSpace := hasFormEncodedAddress(field)
 		for _, text := range c.searchTerms {
 			for m := range text.Matches(field) {
-				if best = c.classifyOccurrence(best, &m); best == Matching {
+				if best = c.classifyOccurrence(best, &m, plusIsSpace); best == Matching {
 					return m, best
 				}
 			}
@@ -100,12 +102,19 @@ func (c *matchClassifier) bestMatch(r *producer.Stored) (search.Match, Ruling) {
 	return search.Match{}, best
 }
 
+// hasFormEncodedAddress reports whether a field has a percent-encoded email address, and no percent-encoded plus sign.
+// A plus before the address then stands for a space, and is not part of a longer address.
+func hasFormEncodedAddress(field []byte) bool {
+	has := func(escape string) bool { return bytes.Contains(field, []byte(escape)) }
+	return has("%40") && !has("%2B") && !has("%2b")
+}
+
 // classifyOccurrence classifies one occurrence of the search term, for example as a true match or as part of
 // a longer word. It returns bestSoFar if that is the stronger match. It skips checks that cannot change the
 // result, because a record may contain very many occurrences.
-func (c *matchClassifier) classifyOccurrence(bestSoFar Ruling, m *search.Match) Ruling {
+func (c *matchClassifier) classifyOccurrence(bestSoFar Ruling, m *search.Match, plusIsSpace bool) Ruling {
 	switch {
-	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial():
+	case c.whereOnly, c.partial && !m.Accented(), !c.partial && !m.Partial() && !m.Joined(plusIsSpace):
 		return Matching
 	case c.partial, bestSoFar < Adjoining && m.Accented():
 		return Accented
