@@ -8,9 +8,8 @@ type ProducerBlockList struct {
 	Explanation string `json:"explanation" validate:"required" example:"The server reserves ids on disk, in blocks."`
 	// How many IDs the server reserves at a time. Absent on a gateway.
 	BlockSize int64 `json:"blockSize,omitzero" example:"1000"`
-	// The ID that your next POST /producers would get, without `Prefer: random-id`. Absent if the server will first
-	// skip a random number of IDs, and on a gateway. If you may see only your own blocks, it is also absent while
-	// none of them has an ID left.
+	// The ID that your next POST /producers would get. Absent if the server will first skip a random number of IDs,
+	// and on a gateway. If you may see only your own blocks, it is also absent while none of them has an ID left.
 	NextPID *int64 `json:"nextPid,omitzero" example:"3"`
 	// The highest ID in any block. Absent if there is no block, or if you may see only your own.
 	LastReservedPID *int64 `json:"lastReservedPid,omitzero" example:"999"`

@@ -60,10 +60,11 @@ func newBoltEnv(t testing.TB, options ...serverOption) *env {
 	return newEnvWithStore(t, openBolt(t, t.TempDir()), options...)
 }
 
-// openBolt opens a bolt store in dir, without a disk reserve, and closes it when the test ends.
+// openBolt opens a bolt store in dir, without a disk reserve, and closes it when the test ends. A new store issues
+// producer IDs from 0, so that tests can spell them out.
 func openBolt(t testing.TB, dir string) *bolt.Store {
 	t.Helper()
-	st, err := bolt.Open(dir, bolt.Options{DiskReserve: -1})
+	st, err := bolt.Open(dir, bolt.Options{DiskReserve: -1, ProducerIDsFromZero: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -224,6 +225,7 @@ func openBoltWithOptions(t testing.TB, dir string, o bolt.Options) *bolt.Store {
 	if o.DiskReserve == 0 {
 		o.DiskReserve = -1
 	}
+	o.ProducerIDsFromZero = true
 
 	st, err := bolt.Open(dir, o)
 	if err != nil {

@@ -182,31 +182,22 @@ func TestRestartKeepsCursors(t *testing.T) {
 func TestRollbackIssuesNoIDAgain(t *testing.T) {
 	t.Parallel()
 	m := newRollbackEnv(t)
-	newID := func(headers ...string) int64 {
-		return decodeBody[openapi.ProducerID](m.doJSON("POST", "/producers", "", headers...).wantStatus(201)).PID
+	newID := func() int64 {
+		return decodeBody[openapi.ProducerID](m.doJSON("POST", "/producers", "").wantStatus(201)).PID
 	}
 	appendAs := func(id int64) *response {
 		return m.doJSON("POST", secondPartition+"/batches", fmt.Sprintf(`{"pid":%d,"epoch":0,"baseSeq":0,"records":[{"value":1}]}`, id))
 	}
 
-	first, random := newID(), newID("Prefer: wait=5, Random-ID")
-	if after := newID("Prefer: random-id"); first != 0 || random < 1<<29 || after != random+1 {
-		t.Errorf("got ids %d, %d and %d; want 0, a random id of at least 2^29, and its successor", first, random, after)
-	}
+	first, unused := newID(), newID()
 	appendAs(first).wantStatus(200)
 
 	snapshot := m.snapshot()
 	lost := newID()
 	m.restartOn(snapshot)
 	appendAs(newID()).wantStatus(200)
-	appendAs(random).wantStatus(200)
+	appendAs(unused).wantStatus(200)
 	appendAs(lost).wantProblem("unknown-producer-id")
-
-	named := decodeBody[openapi.Producer](
-		newRollbackEnv(t).doJSON("PUT", "/producers/job", "", "Prefer: random-id").wantStatus(201))
-	if named.PID < 1<<29 {
-		t.Errorf("the name got id %d, want a random id of at least 2^29 that no other new store issues", named.PID)
-	}
 }
 
 // claimBoth appends a record to each partition of the topic, and claims both.

@@ -45,6 +45,9 @@ type Options struct {
 	// Steady reads a monotonic clock that stops while the machine is suspended. If it is nil, the time since
 	// Open is used, as measured by Now.
 	Steady func() time.Duration
+	// ProducerIDsFromZero makes a new store issue the IDs 0, 1, 2 and so on, for tests that spell them out. A
+	// server must not set it: after the loss of its store, it would issue the IDs of running producers again.
+	ProducerIDsFromZero bool
 
 	// enoughFreePages is the number of free bbolt pages at which checkpoints stop deleting obsolete rows. Zero
 	// selects the default.

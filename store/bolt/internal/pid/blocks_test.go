@@ -17,32 +17,28 @@ func TestNoIDIsIssuedTwice(t *testing.T) {
 	for seed := range uint64(40) {
 		s := newTestStore(t, seed)
 
-		// As in the store, a disk that may be rolled back always asks for the gap, and otherwise some clients do.
-		mayBeRolledBack := seed%2 == 0
 		issued, owners := map[int64]bool{}, map[int64]string{}
 		for range 100 {
-			owner, afterGap := []string{"", "anna", "ben"}[s.rnd.IntN(3)], mayBeRolledBack || s.rnd.IntN(8) == 0
+			owner := []string{"", "anna", "ben"}[s.rnd.IntN(3)]
 			switch s.rnd.IntN(10) {
 			case 0: // The process stops before a new block is durable.
-				s.reserve(owner, afterGap)
+				s.reserve(owner)
 				s.restart(noCorruptRow)
 			case 1: // The process stops after a new block is durable, but before it is applied.
-				s.disk = append(s.disk, s.reserve(owner, afterGap)...)
+				s.disk = append(s.disk, s.reserve(owner)...)
 				s.restart(noCorruptRow)
 			case 2: // Any row but the last is corrupt. TestCorruptLastBlockStopsIssuing covers the last.
 				s.restart(s.rnd.IntN(max(len(s.disk), 1)) - 1)
 				clear(owners)
-			case 3:
-				if mayBeRolledBack {
-					s.disk = s.disk[:s.rnd.IntN(len(s.disk)+1)]
-					s.restart(noCorruptRow)
-					clear(owners)
-				}
+			case 3: // The disk is rolled back, or lost.
+				s.disk = s.disk[:s.rnd.IntN(len(s.disk)+1)]
+				s.restart(noCorruptRow)
+				clear(owners)
 			case 4:
 				s.StopIssuingBelow(s.rnd.Int64N(s.FirstUnreserved() + 1))
 			default:
 				for range []int{1, 10, store.ProducerBlockSize + 1}[s.rnd.IntN(3)] {
-					id := s.newID(owner, afterGap)
+					id := s.newID(owner)
 					if issued[id] {
 						t.Fatalf("seed %d: ID %d was issued twice", seed, id)
 					}
@@ -62,11 +58,13 @@ func TestNoIDIsIssuedTwice(t *testing.T) {
 func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
-	first, afterGap := s.newID("anna", false), s.newID("anna", true)
+	first := s.newID("anna")
+	s.restart(noCorruptRow)
+	afterGap := s.newID("anna")
+
 	for id, want := range map[int64]store.Code{
 		-1:           store.CodeUnknownProducerID,
 		first:        store.CodeOf(store.NotOwner(first)),
-		first + 1:    store.CodeUnknownProducerID,
 		afterGap - 1: store.CodeUnknownProducerID,
 		afterGap + 1: store.CodeUnknownProducerID,
 	} {
@@ -75,7 +73,7 @@ func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
 		}
 	}
 
-	if next := s.newID("anna", true); next != afterGap+1 {
+	if next := s.newID("anna"); next != afterGap+1 {
 		t.Errorf("the next ID is %d, want %d, because one gap per startup is enough", next, afterGap+1)
 	}
 }
@@ -83,8 +81,8 @@ func TestOnlyIssuedIDsHaveAnOwner(t *testing.T) {
 func TestConcurrentCallersShareOneNewBlock(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
-	s.apply(s.reserve("anna", false)...)
-	if rows := s.reserve("anna", false); len(rows) > 0 {
+	s.apply(s.reserve("anna")...)
+	if rows := s.reserve("anna"); len(rows) > 0 {
 		t.Errorf("the second caller reserves %d more rows, want none", len(rows))
 	}
 }
@@ -92,15 +90,15 @@ func TestConcurrentCallersShareOneNewBlock(t *testing.T) {
 func TestStopIssuingBelow(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
-	s.newID("anna", false)
-	floor := s.newID("ben", false) + 1
+	s.newID("anna")
+	floor := s.newID("ben") + 1
 
 	s.StopIssuingBelow(floor)
 
-	if id := s.newID("anna", false); id < floor {
+	if id := s.newID("anna"); id < floor {
 		t.Errorf("anna got ID %d, want at least %d", id, floor)
 	}
-	if id := s.newID("ben", false); id != floor {
+	if id := s.newID("ben"); id != floor {
 		t.Errorf("ben got ID %d, want %d, which his block can still issue", id, floor)
 	}
 }
@@ -109,10 +107,10 @@ func TestStopIssuingBelow(t *testing.T) {
 func TestCorruptLastBlockStopsIssuing(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
-	s.newID("anna", false)
-	s.restart(0)
+	s.newID("anna")
+	s.restart(len(s.disk) - 1)
 
-	if _, err := s.Reserve("anna", true); store.CodeOf(err) != store.CodeProducersExhausted {
+	if _, err := s.Reserve("anna"); store.CodeOf(err) != store.CodeProducersExhausted {
 		t.Errorf("Reserve = %v, want the code %q", err, store.CodeProducersExhausted)
 	}
 }
@@ -122,12 +120,12 @@ func TestLastID(t *testing.T) {
 	s := newTestStore(t, 1)
 	s.apply(encodeBlock(0, sequence.Max, ownerSkipped))
 
-	if id := s.newID("anna", true); id != sequence.Max {
+	if id := s.newID("anna"); id != sequence.Max {
 		t.Errorf("got ID %d, want the last one", id)
 	}
 
-	_, ok := s.Issue("anna", true)
-	if _, err := s.Reserve("anna", true); ok || store.CodeOf(err) != store.CodeProducersExhausted {
+	_, ok := s.Issue("anna")
+	if _, err := s.Reserve("anna"); ok || store.CodeOf(err) != store.CodeProducersExhausted {
 		t.Errorf("after the last ID, Issue = %t and Reserve = %v; want false and the code %q",
 			ok, err, store.CodeProducersExhausted)
 	}
@@ -137,15 +135,16 @@ func TestLastID(t *testing.T) {
 func TestRestoreSkipsTheIDsOfTheOriginal(t *testing.T) {
 	t.Parallel()
 	original, restored, backup := newTestStore(t, 1), newTestStore(t, 2), rowtest.Open(t)
-	before := original.newID("anna", false)
+	before := original.newID("anna")
 	rowtest.Update(t, backup, func(tx *bbolt.Tx) error { return row.Put(tx, original.disk) })
-	after := original.newID("ben", true)
+	original.restart(noCorruptRow)
+	after := original.newID("ben")
 
 	rowtest.Update(t, backup, func(tx *bbolt.Tx) error { return SkipAfterRestore(tx, maxSkippedIDs-1) })
 	rowtest.Load(t, backup, row.InOwners, restored.ApplyBlockRow)
 	restored.MarkAllIssued()
 
-	if id := restored.newID("anna", false); id <= after {
+	if id := restored.newID("anna"); id <= after {
 		t.Errorf("the restored store issues ID %d, want one above the original's %d", id, after)
 	}
 	if _, err := restored.CheckOwner(before, "anna"); err != nil {
@@ -156,20 +155,14 @@ func TestRestoreSkipsTheIDsOfTheOriginal(t *testing.T) {
 	}
 }
 
-// A client that asks for a random ID must not get one from a block that was reserved before the gap, even if
-// another owner's request made the gap. A store that has lost its data would issue that ID again.
-func TestRandomIDNeverComesFromAnOlderBlock(t *testing.T) {
+// A store that replaces a lost one must not issue the IDs of producers that are still running.
+func TestNewStoresIssueDifferentIDs(t *testing.T) {
 	t.Parallel()
-	s := newTestStore(t, 7)
-	owners := []string{"billing", "shop", OwnerNamed}
-	for _, owner := range owners {
-		s.newID(owner, false)
-	}
+	for _, owner := range []string{"", "shop", OwnerNamed} {
+		lost, replacement := newTestStore(t, 1), newTestStore(t, 2)
 
-	predictable := int64(len(owners)) * store.ProducerBlockSize
-	for _, owner := range owners {
-		if id := s.newID(owner, true); id < predictable {
-			t.Errorf("%q got the ID %d, which a new store also issues; want at least %d", owner, id, predictable)
+		if id := lost.newID(owner); id == replacement.newID(owner) {
+			t.Errorf("both stores give %q the ID %d", owner, id)
 		}
 	}
 }

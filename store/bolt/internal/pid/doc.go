@@ -8,8 +8,8 @@
 //     issuing an ID needs no disk write ([Allocator.Reserve], [Allocator.Issue]).
 //   - The disk does not record which IDs of a block were issued, so a restart skips the rest of every block
 //     ([Allocator.MarkAllIssued]).
-//   - A disk snapshot or a backup lacks the newest blocks, so a store that may have come from one skips a large
-//     random number of IDs ([Allocator.Reserve], [SkipAfterRestore]).
+//   - A disk snapshot or a backup lacks the newest blocks, and a store that replaces a lost one lacks them all. So
+//     every store skips a large random number of IDs after startup ([Allocator.Reserve], [SkipAfterRestore]).
 //
 // [Registry] adds the named producers to the [Allocator]. bookmarks.go defines the rows of their bookmarks.
 //

@@ -47,20 +47,20 @@ func (s *testStore) apply(rows ...row.Row) {
 	}
 }
 
-func (s *testStore) reserve(owner string, afterGap bool) []row.Row {
-	rows, err := s.Reserve(owner, afterGap)
+func (s *testStore) reserve(owner string) []row.Row {
+	rows, err := s.Reserve(owner)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	return rows
 }
 
-func (s *testStore) newID(owner string, afterGap bool) int64 {
+func (s *testStore) newID(owner string) int64 {
 	for range 2 {
-		if id, ok := s.Issue(owner, afterGap); ok {
+		if id, ok := s.Issue(owner); ok {
 			return id
 		}
-		rows := s.reserve(owner, afterGap)
+		rows := s.reserve(owner)
 		s.disk = append(s.disk, rows...)
 		s.apply(rows...)
 	}

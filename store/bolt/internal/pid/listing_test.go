@@ -19,9 +19,9 @@ func TestListPredictsTheNextID(t *testing.T) {
 			s.StopIssuingBelow(s.FirstUnreserved())
 		}
 
-		owner, afterGap := []string{"anna", "ben"}[s.rnd.IntN(2)], step > 10_000
-		page := s.ListBlocks(store.ProducerBlockQuery{Principal: owner}, afterGap)
-		want := s.newID(owner, afterGap)
+		owner := []string{"anna", "ben"}[s.rnd.IntN(2)]
+		page := s.ListBlocks(store.ProducerBlockQuery{Principal: owner})
+		want := s.newID(owner)
 		if want > page.FirstUnreserved {
 			want = -1 // the allocator has skipped IDs
 		}
@@ -34,13 +34,15 @@ func TestListPredictsTheNextID(t *testing.T) {
 func TestListShowsDamagedAndAbandonedBlocks(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
-	s.newID("anna", false)
-	s.newID(OwnerNamed, false)
+	s.OmitGap()
+	s.newID("anna")
+	s.newID(OwnerNamed)
 	s.restart(0)
-	s.newID("anna", false)
-	s.StopIssuingBelow(s.newID("ben", false))
+	s.OmitGap()
+	s.newID("anna")
+	s.StopIssuingBelow(s.newID("ben"))
 
-	got := s.ListBlocks(store.ProducerBlockQuery{Before: math.MaxInt64, Limit: 10}, false).Blocks
+	got := s.ListBlocks(store.ProducerBlockQuery{Before: math.MaxInt64, Limit: 10}).Blocks
 	want := []store.ProducerBlock{
 		{First: 3000, Last: 3999, Next: 3001, Kind: store.BlockUnnamed, Owner: "ben"},
 		{First: 2000, Last: 2999, Next: -1, Kind: store.BlockUnnamed, Owner: "anna"},

@@ -12,7 +12,7 @@ import (
 func (s *testStore) claim(name, principal string) (*Named[int], error) {
 	n := s.ByName(name)
 	if n == nil {
-		n = NewNamed[int](name, s.newID(OwnerNamed, false))
+		n = NewNamed[int](name, s.newID(OwnerNamed))
 	}
 	n, err := n.Claim(principal)
 	if err == nil {
