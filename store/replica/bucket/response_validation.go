@@ -49,7 +49,20 @@ func (t s3ValidatingTransport) RoundTrip(request *http.Request) (*http.Response,
 	if err := request.Context().Err(); err != nil {
 		return nil, err
 	}
-	return nil, newUnexpectedResponseError(providerS3, response.StatusCode)
+
+	err = newUnexpectedResponseError(providerS3, response.StatusCode)
+	if isObjectWithoutETag(request, response) {
+		return nil, fmt.Errorf("%w: the object has no ETag; check that a proxy forwards that header, and that "+
+			"the object store's directory was not copied without its extended attributes", err)
+	}
+	return nil, err
+}
+
+// isObjectWithoutETag reports whether a download lacks nothing but its ETag. Versity keeps each ETag in an extended
+// attribute of the object's file, which cp -r, rsync -a and tar leave behind.
+func isObjectWithoutETag(request *http.Request, response *http.Response) bool {
+	isDownload := request.Method == http.MethodGet && request.URL.RawQuery == ""
+	return isDownload && response.Header.Get("Etag") == "" && !isHTML(response.Header.Get("Content-Type"))
 }
 
 func isGenuineS3Response(request *http.Request, response *http.Response) bool {

@@ -60,3 +60,15 @@ func TestGoogleMustConfirmWhatWasSent(t *testing.T) {
 		wantMessage(t, openCloudStub(t, "gs", plainError(200, made)).Create(t.Context(), "log/1", []byte("slot")), message)
 	}
 }
+
+func TestObjectWithoutAnETagIsNamed(t *testing.T) {
+	t.Parallel()
+	b := openS3Stub(t, bucket.S3Options{Getenv: keys}, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "binary/octet-stream")
+		fmt.Fprint(w, "slot")
+	})
+
+	_, _, err := b.Get(t.Context(), "log/1")
+
+	wantMessage(t, err, "the object has no ETag")
+}
