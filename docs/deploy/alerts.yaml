@@ -398,7 +398,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }}: the server cannot upload a base (a full copy of the store), or cannot delete old objects from its bucket."
-          description: The status page shows the cause. Nothing is lost, but the bucket grows and a restore takes longer. A base needs as much free disk space as a backup, and the clean-up needs permission to delete objects.
+          description: The status page shows the cause. The server has all records, but the bucket grows, and a restore takes longer or fails. A base needs as much free disk space as a backup, and the clean-up needs permission to delete objects.
 
       - alert: OncelogBucketLocked
         expr: oncelog_findings_open{code="bucket-locked"} > 0

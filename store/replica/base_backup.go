@@ -23,6 +23,7 @@ type baseBackup struct {
 	objectNumber uint64
 	sum          [sha256.Size]byte
 	size         int64
+	modified     time.Time // when its upload ended, on the bucket's clock
 }
 
 func (b *baseBackup) objectName() string {
@@ -32,7 +33,7 @@ func (b *baseBackup) objectName() string {
 // parseBaseBackupEntry parses an entry of a bucket listing whose name has the form base/<number>-<sha256>. It
 // returns false for any other name.
 func parseBaseBackupEntry(e bucket.Entry) (baseBackup, bool) {
-	b := baseBackup{size: e.Size}
+	b := baseBackup{size: e.Size, modified: e.Modified}
 	objectNumber, sum, _ := strings.Cut(strings.TrimPrefix(e.Name, basePrefix), "-")
 	// Parse errors can be ignored, because the result is validated by formatting it again and comparing it with
 	// e.Name.

@@ -18,9 +18,9 @@
 // until the data behind it is replicated (gate.go, gate_wait.go). In the background, it uploads base backups
 // (maintenance_backup.go) and deletes expired objects (maintenance_cleanup.go).
 //
-// Two safeguards limit the harm from a faulty object store. The primary reads its log objects back (verify.go).
-// After a crash, it keeps its write-ahead log until the bucket contains all of it (follower_journal.go).
+// Three safeguards limit the harm from a faulty object store. The primary reads its log objects back (verify.go), and
+// verifies the newest ones again after an outage (audit.go). After a crash, it keeps its write-ahead log until the
+// bucket contains all of it (follower_journal.go).
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package replica

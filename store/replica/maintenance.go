@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,9 +23,9 @@ const (
 )
 
 // maintenanceRunner runs the primary's background tasks. It replicates the access tokens and watches the disk,
-// uploads base backups (maintenance_backup.go), deletes expired objects (maintenance_cleanup.go), and reads log
-// objects back (verify.go). Each of the four has its own goroutine, so that a slow task cannot block the
-// others.
+// uploads base backups (maintenance_backup.go), deletes expired objects (maintenance_cleanup.go), reads log objects
+// back (verify.go), and audits the bucket after an outage (audit.go). Each of the five has its own goroutine, so that
+// a slow task cannot block the others.
 type maintenanceRunner struct {
 	*Server
 	*bucketClient // overrides the Server's bucket client, which retries forever, with one that gives up eventually
@@ -41,10 +42,12 @@ type maintenanceRunner struct {
 	cleanedTo string
 
 	// The following fields are guarded by Server.mu.
-	newest                      *newestBackupInfo // the newest base backup; nil until the bucket has been listed
-	dueSince                    time.Time         // when the next base backup became due; zero if none is due
-	baseStep                    string            // what the pending base backup waits for, shown if it is overdue
-	baseFailure, cleanUpFailure error
+	newest   *newestBackupInfo // the newest base backup; nil until the bucket has been listed
+	dueSince time.Time         // when the next base backup became due; zero if none is due
+	baseStep string            // what the pending base backup waits for, shown if it is overdue
+	damage   *damageError      // what an audit has found, until a new base backup has mended it
+
+	baseFailure, cleanUpFailure, auditFailure error
 }
 
 func newMaintenanceRunner(s *Server, u *uploader, st *bolt.Store) *maintenanceRunner {
@@ -62,7 +65,9 @@ func (m *maintenanceRunner) start(ctx context.Context) {
 	context.AfterFunc(m.uploader.ctx, m.stop) //nolint:contextcheck // maintenance must stop when the uploader does
 	m.replicateAccessTokens(ctx)
 
-	tasks := []func(context.Context){m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop}
+	tasks := []func(context.Context){
+		m.watchDiskAndAccessTokens, m.baseBackupLoop, m.cleanUpLoop, m.verifyWritesLoop, m.auditLoop,
+	}
 	for _, work := range tasks {
 		m.running.Go(func() { work(ctx) })
 	}
@@ -104,7 +109,7 @@ func (m *maintenanceRunner) replicateAccessTokens(ctx context.Context) {
 	}
 }
 
-// backoff computes the exponential delay before a failed base backup or cleanup is retried.
+// backoff computes the exponential delay before a failed background task is retried.
 type backoff struct{ last time.Duration }
 
 // nextDelay returns how long to wait after an attempt that returned err. The delay is 0 after a success, and
@@ -117,21 +122,21 @@ func (b *backoff) nextDelay(err error) time.Duration {
 	return b.last
 }
 
-// recordTaskResult stores the error of a base backup or a cleanup in *result, logs it if it is not nil, and
+// recordTaskResult stores the error of a background task in *result, logs it if it is not nil, and
 // refreshes the server's status.
 func (m *maintenanceRunner) recordTaskResult(ctx context.Context, result *error, err error) {
 	if ctx.Err() != nil {
 		return // errors caused by the server shutting down are not reported
 	}
 	if err != nil {
-		m.log.WarnContext(ctx, "a base could not be uploaded, or old objects could not be deleted from the bucket; "+
+		m.log.WarnContext(ctx, "a base could not be uploaded, or objects of the bucket could not be deleted or verified; "+
 			"the server will try again", slog.Any("error", err))
 	}
 	m.withLock(func() { *result = err })
 	m.updateBackupStatus()
 }
 
-// updateBackupStatus refreshes the time of the newest base backup, and any backup or cleanup error, in the
+// updateBackupStatus refreshes the time of the newest base backup, and any failure of a background task, in the
 // server's status. It does not wait for those tasks, so it can report a backup that hangs.
 func (m *maintenanceRunner) updateBackupStatus() {
 	due := m.isBaseBackupDue()
@@ -140,8 +145,13 @@ func (m *maintenanceRunner) updateBackupStatus() {
 		if m.newest != nil && m.newest.exists() {
 			m.status.BaseAt = m.newest.header.time()
 		}
-		if err := cmp.Or(m.baseFailure, m.checkBackupOverdue(due), m.cleanUpFailure); err != nil {
-			m.status.BaseError = err.Error()
+
+		err := cmp.Or(m.baseFailure, m.checkBackupOverdue(due), m.cleanUpFailure, m.auditFailure)
+		if m.damage != nil {
+			err = errors.Join(m.damage, err)
+		}
+		if err != nil {
+			m.status.BaseError = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
 	})
 }

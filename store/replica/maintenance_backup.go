@@ -112,12 +112,18 @@ func (m *maintenanceRunner) readNewestBackupInfo(ctx context.Context) (newestBac
 
 func (m *maintenanceRunner) isBaseBackupDue() bool {
 	var b *newestBackupInfo
-	m.withLock(func() { b = m.newest })
+	var damage *damageError
+	m.withLock(func() { b, damage = m.newest, m.damage })
 	if b == nil || !b.exists() {
 		return true
 	}
 
+	// A backup needs the log object in its own slot, so it must wait for one beyond the damage.
 	last := m.lastLogObject()
+	if damage != nil && b.header.Slot <= damage.slot && last.Slot > damage.slot {
+		return true
+	}
+
 	age := last.time().Sub(b.header.time())
 	logIsLarge := last.LogSize-b.header.LogSize >= cmp.Or(m.opts.logBytesPerBase, max(b.size, minLogBytesPerBase))
 	if logIsLarge || age >= maxBaseAge {

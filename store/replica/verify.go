@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -35,7 +36,7 @@ func newSplitBrainError(objectNumber uint64) error {
 }
 
 // verifyWritesLoop reads back the log objects that this primary has written. It stops the uploader if one is
-// missing or has been replaced by another server's object.
+// missing or has been replaced by another server's object, and requests an audit if one is corrupt.
 func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 	fence := m.Server.last.logObjectHeader
 	var fenceVerified time.Time
@@ -52,7 +53,9 @@ func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 		for i := range due {
 			verifying.Go(func() error {
 				err := m.verifyWritten(ctx, &due[i])
-				if errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
+				if errors.Is(err, errMalformed) {
+					m.uploader.requestAudit(due[i].Slot)
+				} else if errors.Is(err, bucket.ErrUnsafe) || errors.Is(err, ErrDamaged) {
 					m.uploader.stop(err)
 				}
 				return nil // a failed read is ignored here, because the uploader reports bucket outages
@@ -68,24 +71,29 @@ func (m *maintenanceRunner) verifyWritesLoop(ctx context.Context) {
 
 // verifyWritten reads back the header of a log object that this server has written. It returns
 // [bucket.ErrUnsafe] if the bucket holds a different object under that name, and [ErrDamaged] if the object is
-// missing.
+// missing or corrupt.
 func (c *bucketClient) verifyWritten(ctx context.Context, written *logObjectHeader) error {
 	found, err := c.readLogObjectHeader(ctx, written.Slot)
-	missing := errors.Is(err, bucket.ErrMissing)
-	if !missing && (err != nil || found == *written) {
+	switch {
+	case errors.Is(err, bucket.ErrMissing):
+		return c.unlessObsolete(ctx, written.Slot, newCorruptObjectError(written.Slot, errObjectLost))
+	case err != nil || found == *written:
 		return err
+	case found == logObjectHeader{}:
+		return c.unlessObsolete(ctx, written.Slot, newCorruptObjectError(written.Slot, errMalformed))
 	}
+	return c.unlessObsolete(ctx, written.Slot, newSplitBrainError(written.Slot))
+}
 
-	// The object that this server wrote is missing or has been replaced. That is harmless if a later base
-	// backup exists, because recovery then no longer needs the object, and cleanup may have deleted it. A late
-	// write from an old primary can then reuse its name.
-	switch all, err := c.listBaseBackups(ctx); {
-	case err != nil || all[len(all)-1].objectNumber > written.Slot:
+// unlessObsolete returns fault, which concerns the log object in the given slot, unless a later base backup exists.
+// Recovery then no longer needs the object, and cleanup may have deleted it. A late write from an old primary can
+// then reuse its name.
+func (c *bucketClient) unlessObsolete(ctx context.Context, slot uint64, fault error) error {
+	all, err := c.listBaseBackups(ctx)
+	if err != nil || all[len(all)-1].objectNumber > slot {
 		return err
-	case missing:
-		return newCorruptObjectError(written.Slot, errObjectLost)
 	}
-	return newSplitBrainError(written.Slot)
+	return fault
 }
 
 // markLogGapAfterDataLoss appends an empty object to the replication log if the uploader stopped because the
@@ -123,7 +131,7 @@ func (c *bucketClient) checkLogHasNoGap(ctx context.Context, objectNumber, last 
 }
 
 // readLogObjectHeader downloads only the header of a log object, without verifying the checksum. It returns the
-// zero header if the object is too short.
+// zero header if the object is too short, or is no log object.
 func (c *bucketClient) readLogObjectHeader(ctx context.Context, objectNumber uint64) (h logObjectHeader, err error) {
 	const start = len(magic) + 2 // the header follows the magic string and the 2-byte format version
 	d, err := c.openDownload(ctx, logObjectName(objectNumber), int64(start+binary.Size(&h)))
@@ -133,7 +141,7 @@ func (c *bucketClient) readLogObjectHeader(ctx context.Context, objectNumber uin
 	defer d.close()
 
 	content, err := io.ReadAll(d)
-	if err != nil || int64(len(content)) != d.size {
+	if err != nil || int64(len(content)) != d.size || !bytes.HasPrefix(content, []byte(magic)) {
 		return h, err
 	}
 	_, err = binary.Decode(content[start:], binary.BigEndian, &h)

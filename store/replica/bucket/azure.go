@@ -152,7 +152,11 @@ func (a *azureContainer) List(ctx context.Context, prefix, after string, limit i
 		var entries []Entry
 		for _, item := range page.Segment.BlobItems {
 			properties := valueOr(item.Properties, container.BlobProperties{})
-			entries = append(entries, Entry{valueOr(item.Name, ""), valueOr(properties.ContentLength, 0)})
+			entries = append(entries, Entry{
+				Name:     valueOr(item.Name, ""),
+				Size:     valueOr(properties.ContentLength, 0),
+				Modified: valueOr(properties.LastModified, time.Time{}),
+			})
 		}
 		return entries, valueOr(page.NextMarker, ""), nil
 	})

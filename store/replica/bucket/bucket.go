@@ -2,8 +2,7 @@
 // Amazon S3 (s3.go), Google Cloud Storage (google.go), Azure Blob Storage (azure.go) and tests (memory.go).
 // Start reading at [Bucket] and [Open].
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package bucket
 
 import (
@@ -41,8 +40,9 @@ type Bucket interface {
 
 // Entry describes one object in the result of [Bucket.List].
 type Entry struct {
-	Name string
-	Size int64
+	Name     string
+	Size     int64
+	Modified time.Time // when the object was written, on the object store's clock
 }
 
 // These errors describe the failures of a [Bucket], whatever its provider. Test for them with [errors.Is].

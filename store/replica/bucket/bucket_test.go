@@ -177,7 +177,10 @@ func testBucket(t *testing.T, b bucket.Bucket) {
 
 	wantList := func(prefix, after string, entries ...bucket.Entry) {
 		t.Helper()
-		if got, err := b.List(ctx, prefix, after, 2); err != nil || !slices.Equal(got, entries) {
+		isListed := func(got, want bucket.Entry) bool {
+			return got.Name == want.Name && got.Size == want.Size && !got.Modified.IsZero()
+		}
+		if got, err := b.List(ctx, prefix, after, 2); err != nil || !slices.EqualFunc(got, entries, isListed) {
 			t.Errorf("List(%q) after %q = %v, %v; want %v", prefix, after, got, err, entries)
 		}
 	}

@@ -228,9 +228,12 @@ func TestListContinuesAfterEmptyPages(t *testing.T) {
 			fmt.Fprintf(w, api.page, strings.Join(items, api.between), token)
 		})
 
-		for limit, wanted := range map[int]string{2: "[{log/2 7} {log/3 7}]", 9: "[{log/2 7} {log/3 7} {log/4 7} {log/5 7}]"} {
-			if got, err := b.List(t.Context(), "log/", "log/1", limit); err != nil || fmt.Sprint(got) != wanted {
-				t.Errorf("%s: List = %v, %v; want %s", scheme, got, err, wanted)
+		all := []bucket.Entry{
+			{Name: "log/2", Size: 7}, {Name: "log/3", Size: 7}, {Name: "log/4", Size: 7}, {Name: "log/5", Size: 7},
+		}
+		for limit, wanted := range map[int][]bucket.Entry{2: all[:2], 9: all} {
+			if got, err := b.List(t.Context(), "log/", "log/1", limit); err != nil || !slices.Equal(got, wanted) {
+				t.Errorf("%s: List = %v, %v; want %v", scheme, got, err, wanted)
 			}
 		}
 	}

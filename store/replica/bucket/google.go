@@ -122,6 +122,8 @@ type googleObject struct {
 	Name    string
 	Size    int64  `json:",string"`
 	MD5Hash []byte // Google may omit the hash for an encrypted object
+
+	TimeCreated time.Time
 }
 
 // parseWriteResponse parses the object metadata in the response to a write. It returns an error unless the
@@ -280,7 +282,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 			"startOffset": {q.from},
 			"pageToken":   {q.token},
 			"maxResults":  {strconv.Itoa(q.maxResults)},
-			"fields":      {"kind,nextPageToken,items(name,size)"},
+			"fields":      {"kind,nextPageToken,items(name,size,timeCreated)"},
 		}
 		maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
 
@@ -309,7 +311,7 @@ func (g *googleStorage) List(ctx context.Context, prefix, after string, limit in
 
 		entries := make([]Entry, len(page.Items))
 		for i, item := range page.Items {
-			entries[i] = Entry{item.Name, item.Size}
+			entries[i] = Entry{item.Name, item.Size, item.TimeCreated}
 		}
 		return entries, page.NextPageToken, nil
 	})

@@ -41,7 +41,7 @@ func (g *googleStorage) Upload(ctx context.Context, name string, content io.Read
 }
 
 func (g *googleStorage) attemptUpload(ctx context.Context, name string, content io.Reader, size int64) error {
-	u := &googleUpload{bucket: g, object: Entry{name, size}}
+	u := &googleUpload{bucket: g, object: Entry{Name: name, Size: size}}
 	if err := retryUploadRequest(ctx, partStallTimeout, u.start); err != nil {
 		return err
 	}

@@ -19,7 +19,12 @@ type Memory struct {
 
 type objectMap struct {
 	sync.Mutex
-	btree.Map[string, []byte]
+	btree.Map[string, memoryObject]
+}
+
+type memoryObject struct {
+	content  []byte
+	modified time.Time
 }
 
 // Request describes one method call on a [Memory] bucket, so that a [Network] can decide which fault to inject.
@@ -62,7 +67,7 @@ func (m *Memory) Create(ctx context.Context, name string, content []byte) error 
 		if _, taken := m.objects.Get(name); taken {
 			return ErrExists
 		}
-		m.objects.Set(name, content)
+		m.objects.Set(name, memoryObject{content, time.Now()})
 		return nil
 	})
 }
@@ -74,7 +79,7 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 		return err
 	}
 	return m.callWithFaultInjection(ctx, "Upload", name, func() error {
-		m.objects.Set(name, all)
+		m.objects.Set(name, memoryObject{all, time.Now()})
 		return nil
 	})
 }
@@ -83,10 +88,11 @@ func (m *Memory) Upload(ctx context.Context, name string, content io.Reader, siz
 func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	var content []byte
 	err := m.callWithFaultInjection(ctx, "Get", name, func() error {
-		var found bool
-		if content, found = m.objects.Get(name); !found {
+		object, found := m.objects.Get(name)
+		if !found {
 			return ErrMissing
 		}
+		content = object.content
 		return nil
 	})
 	if err != nil {
@@ -99,10 +105,10 @@ func (m *Memory) Get(ctx context.Context, name string) (io.ReadCloser, int64, er
 func (m *Memory) List(ctx context.Context, prefix, after string, limit int) (found []Entry, err error) {
 	err = m.callWithFaultInjection(ctx, "List", prefix, func() error {
 		found = nil
-		m.objects.Ascend(max(prefix, after+"\x00"), func(name string, content []byte) bool {
+		m.objects.Ascend(max(prefix, after+"\x00"), func(name string, object memoryObject) bool {
 			more := len(found) < limit && strings.HasPrefix(name, prefix)
 			if more {
-				found = append(found, Entry{name, int64(len(content))})
+				found = append(found, Entry{name, int64(len(object.content)), object.modified})
 			}
 			return more
 		})

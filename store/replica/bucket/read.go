@@ -55,7 +55,7 @@ func (l bucketLocation) listPages(
 		}
 		for _, e := range page {
 			if (after == "" || e.Name > q.from) && len(found) < limit {
-				found = append(found, Entry{strings.TrimPrefix(e.Name, l.prefix), e.Size})
+				found = append(found, Entry{strings.TrimPrefix(e.Name, l.prefix), e.Size, e.Modified})
 			}
 		}
 

@@ -78,7 +78,7 @@ func (s *S3) attemptUpload(ctx context.Context, name string, content io.Reader, 
 			// If an earlier attempt completed the upload but its response was lost, S3 may no longer know the
 			// upload ID. The upload has then succeeded if the object exists.
 			completed = err == nil
-			if completed || objectExists(ctx, s, Entry{name, size}) {
+			if completed || objectExists(ctx, s, Entry{Name: name, Size: size}) {
 				return nil
 			}
 			return err
@@ -168,7 +168,7 @@ func (s *S3) List(ctx context.Context, prefix, after string, limit int) (found [
 		if object.Err != nil {
 			return nil, s.translateError(object.Err)
 		}
-		found = append(found, Entry{strings.TrimPrefix(object.Key, s.prefix), object.Size})
+		found = append(found, Entry{strings.TrimPrefix(object.Key, s.prefix), object.Size, object.LastModified})
 		if len(found) == limit {
 			break
 		}

@@ -105,7 +105,7 @@ func retryUploadRequest(ctx context.Context, stallLimit time.Duration, request f
 // listing fails.
 func objectExists(ctx context.Context, b Bucket, object Entry) bool {
 	found, err := b.List(ctx, object.Name, "", 1)
-	return err == nil && len(found) == 1 && found[0] == object
+	return err == nil && len(found) == 1 && found[0].Name == object.Name && found[0].Size == object.Size
 }
 
 // md5Sum returns the MD5 of a request body, which lets the object store reject data that was corrupted in
