@@ -37,6 +37,7 @@ var mixedExcuses = map[string]string{
 	"Holds.HeldNow":              "only package reorder has it, which holds batches before they reach an engine",
 	"Caller.StillMay":            "the server implements it, not an engine",
 	"Unit.SubstituteKeys":        "engines ignore it",
+	"Unit.TopicKeys":             "it only chooses the principal whose keys are used, as Unit.Principal does",
 	"Unit.Fence":                 "the model and the fence tests of storetest cover it, and nothing is stored",
 	"Unit.Caller":                "it can only refuse a unit before that is queued",
 

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -128,28 +127,17 @@ type manualProducer struct {
 	pid       int64
 }
 
-// sequentialIDTransport removes the client's preference for a random producer id, so that producers get the ids 0, 1,
-// 2.
-type sequentialIDTransport struct{}
-
-func (sequentialIDTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context())
-	r.Header.Del("Prefer")
-	return (&http.Transport{DisableKeepAlives: true}).RoundTrip(r)
-}
-
 func (g *serverProcess) newManualProducer(topic string, partition int) *manualProducer {
 	g.tb.Helper()
-	client, err := producer.NewClient(g.url, append(slices.Clip(g.options), producer.WithTransport(sequentialIDTransport{}))...)
-	if err != nil {
-		g.tb.Fatal(err)
-	}
-	id, err := client.AllocateProducer(context.Background())
+	id, err := g.client.AllocateProducer(context.Background())
 	if err != nil {
 		g.tb.Fatal(err)
 	}
 	return &manualProducer{g: g, topic: topic, partition: partition, pid: id.PID}
 }
+
+// id returns the producer's id as the server and the page print it.
+func (s *manualProducer) id() string { return strconv.FormatInt(s.pid, 10) }
 
 // send appends a batch of JSON values.
 func (s *manualProducer) send(epoch, baseSeq int64, values ...string) (openapi.AppendResponse, error) {

@@ -51,7 +51,7 @@ func TestPageWorksInAnOlderBrowser(t *testing.T) {
 	p.reloadWith(`delete AbortSignal.any; delete Map.groupBy; delete Element.prototype.checkVisibility`)
 	p.visit("#/topics/orders", "orders – oncelog")
 	p.waitUntil(`document.querySelector(".record-value") !== null`)
-	p.visit("#/producers/0", "Producer 0 – oncelog")
+	p.visit("#/producers/"+sender.id(), "Producer "+sender.id()+" – oncelog")
 	p.waitForText(`[aria-label="Refused batches"]`, "fenced")
 
 	if eval[bool](p, `!document.getElementById("script-error").hidden`) {

@@ -56,7 +56,7 @@ func TestPageOfAWideProducerBeginsWithItsTrouble(t *testing.T) {
 
 	const partitions = ".sequences a"
 	p := openPage(t, g)
-	p.visit("#/producers/0", "Producer 0 – oncelog")
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
 	p.waitForFirstTexts(partitions, "wide/201", "wide/0", "wide/1")
 	p.wantNearTheTop(".gap")
 	p.checkAppearance("wide-producer")

@@ -80,7 +80,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	p.waitForText("#sentence", "Nothing lost, nothing doubled.")
 
 	// An overtaking request is held, and committed when its predecessor comes.
-	p.visit("#/producers/0", "Producer 0 – oncelog")
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
 	ahead := make(chan error, 1)
 	go func() {
 		_, err := s.send(0, 4, `5`)
@@ -102,7 +102,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	for range 3 {
 		s.wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `9`)
 	}
-	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
+	p.waitForText(".urgent", "Producer "+s.id()+` left a gap in partition 0 of topic "orders": sequences 5 to 99,999 are missing.`)
 	p.waitForText("#sentence", "1 producer needs attention.")
 	if advice := p.text("#advice"); strings.Contains(advice, "safe") {
 		t.Errorf("the page says %q, want no promise of safety while records are missing", advice)
@@ -128,7 +128,7 @@ func TestPageShowsProducerEventsLive(t *testing.T) {
 	s.wantRefused(producer.CodeProducerFenced, 0, 6, `7`)
 	s.wantRefused(producer.CodeSequenceReused, 1, 0, `11`)
 	p.waitForText(".urgent", `reused sequence 0 for other records in partition 0 of topic "orders"`)
-	p.waitForText(".urgent", `An old instance of producer 0 wrote to partition 0 of topic "orders".`)
+	p.waitForText(".urgent", "An old instance of producer "+s.id()+` wrote to partition 0 of topic "orders".`)
 	p.waitForText(`[data-total="refused"]`, fmt.Sprint(2+g.metrics()["oncelog_gaps_lasting_total"]))
 	p.waitForText(`.lane:has([data-total="refused"]) dt`, "Serious refusals") // five requests were refused in all
 	p.waitForText(`.lane:has([data-total="latency"]) dt`, "Max commit time")
@@ -216,7 +216,7 @@ func TestPageReconnectsAfterRestart(t *testing.T) {
 	g.kill()
 	g.start()
 	p.waitForText("#live", "live")
-	p.waitForText(".urgent", `Producer 0 left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
+	p.waitForText(".urgent", "Producer "+s.id()+` left a gap in partition 0 of topic "orders": sequences 1 to 99,999 are missing.`)
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

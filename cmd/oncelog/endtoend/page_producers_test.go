@@ -29,8 +29,8 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	const note = "batches, not records, since the server started"
 	p.visit("#/producers", "Producers – oncelog")
 	p.waitForText("tbody .tag", "needs attention")
-	if got := p.texts("tbody th:has(.tag) a"); !slices.Equal(got, []string{"1"}) {
-		t.Errorf("the producers %q are marked, want only 1", got)
+	if got := p.texts("tbody th:has(.tag) a"); !slices.Equal(got, []string{reusing.id()}) {
+		t.Errorf("the producers %q are marked, want only %s", got, reusing.id())
 	}
 	p.waitForMainText(note)
 	p.checkAppearance("producers-marked")
@@ -38,7 +38,7 @@ func TestPageMarksProducersAndExplainsTheirCounters(t *testing.T) {
 	reusing.mustSend(1, 0, paidOrderJSON) // a new epoch ends the finding
 	p.waitUntil(`!document.querySelector("tbody .tag")`)
 
-	p.visit("#/producers/0", "Producer 0 – oncelog")
+	p.visit("#/producers/"+healthy.id(), "Producer "+healthy.id()+" – oncelog")
 	p.waitForMainText(note)
 	p.waitUntil(`document.querySelector('[aria-label="Bookmarks"]').hidden`)
 	for _, width := range []int64{360, 760, 1024, 1280} {

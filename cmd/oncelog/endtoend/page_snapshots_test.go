@@ -69,8 +69,10 @@ func TestPageSnapshotsInPages(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 60, openapi.TopicConfig{})
 	g.takeSnapshots()
-	for range 51 {
-		g.newManualProducer("orders", 50).mustSend(0, 0, paidOrderJSON)
+	senders := make([]*manualProducer, 51)
+	for i := range senders {
+		senders[i] = g.newManualProducer("orders", 50)
+		senders[i].mustSend(0, 0, paidOrderJSON)
 	}
 	g.takeSnapshots()
 
@@ -88,9 +90,9 @@ func TestPageSnapshotsInPages(t *testing.T) {
 	showsRows(snapshotLinks, 50, "orders/0 at offset 0")
 
 	p.visit("#/snapshots/orders/50/51", "Snapshot of orders/50 at offset 51 – oncelog")
-	showsRows(".lines a", 50, "Producer 0")
+	showsRows(".lines a", 50, "Producer "+senders[0].id())
 	p.clickButton("main", "Next page")
-	showsRows(".lines a", 1, "Producer 50")
+	showsRows(".lines a", 1, "Producer "+senders[50].id())
 }
 
 // TestPageDrawsSegments: a partition's page draws each segment, and marks each snapshot at its offset.

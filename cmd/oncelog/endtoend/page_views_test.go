@@ -81,12 +81,15 @@ func TestPageViews(t *testing.T) {
 
 	p := openPage(t, g)
 	p.waitUntil(`Number(document.querySelector('[data-total="records"]').textContent.replaceAll(",", "")) > 0`)
+
+	sender := g.newManualProducer("orders", 0)
+	sender.mustSend(0, 0, paidOrderJSON)
 	for _, v := range []struct{ hash, title, shows string }{
 		{"#/topics", "Topics", `[data-column="name"]`},
 		{"#/topics/orders", "orders", `.records li`},
 		{"#/topics/orders/1", "orders/1", ".records li"},
 		{"#/producers", "Producers", `[data-column="pid"]`},
-		{"#/producers/0", "Producer 0", ".blocks .stored"},
+		{"#/producers/" + sender.id(), "Producer " + sender.id(), ".blocks .stored"},
 		{"#/try", "Try it", "#try-again"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
@@ -194,7 +197,7 @@ func TestPageRecords(t *testing.T) {
 		p.click(".records summary")
 		p.waitForText(".record-more pre", "{\n  \"id\": 9007199254740993,\n  \"n\": 1e400,\n  \"text\": \"<b>&amp;</b>\"\n}")
 		p.waitForText(".record-more", "1 record in its batch")
-		p.waitForText(".record-more", "producer 0, epoch 0, sequence 60")
+		p.waitForText(".record-more", "producer "+s.id()+", epoch 0, sequence 60")
 		p.search("key=order-7")
 		p.waitUntil(`document.querySelectorAll(".records li").length === 1`)
 		p.waitForText(".record-place", "7")
@@ -337,10 +340,10 @@ const pageSizeVariable = "ONCELOG_MANY"
 // feels responsive.
 const longestPageTaskMs = 200
 
-// createAndFillTopic creates a topic, has each of many producers append one record, and returns both counts.
-func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partitions, producers int) {
+// createAndFillTopic creates a topic, has each of many producers append one record, and returns them.
+func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partitions int, senders []*manualProducer) {
 	t.Helper()
-	partitions, producers = 120, 130
+	partitions, producers := 120, 130
 	if text := os.Getenv(pageSizeVariable); text != "" {
 		if _, err := fmt.Sscanf(text, "%dx%d", &partitions, &producers); err != nil {
 			t.Fatalf("%s=%s: %v", pageSizeVariable, text, err)
@@ -348,16 +351,15 @@ func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partition
 	}
 
 	g.createTopic(topic, partitions, openapi.TopicConfig{})
-	for range producers { // one after the other, for ids in the order of partitions
-		g.newManualProducer(topic, 0)
+	for i := range producers {
+		senders = append(senders, g.newManualProducer(topic, i%partitions))
 	}
 
-	next := make(chan int64)
+	next := make(chan *manualProducer)
 	var wg sync.WaitGroup
 	for range 64 {
 		wg.Go(func() {
-			for pid := range next {
-				s := &manualProducer{g: g, topic: topic, partition: int(pid) % partitions, pid: pid}
+			for s := range next {
 				if _, err := s.send(0, 0, `1`); err != nil {
 					t.Error(err)
 				}
@@ -365,19 +367,19 @@ func createAndFillTopic(t *testing.T, g *serverProcess, topic string) (partition
 		})
 	}
 
-	for pid := range int64(producers) {
-		next <- pid
+	for _, s := range senders {
+		next <- s
 	}
 	close(next)
 	wg.Wait()
-	return partitions, producers
+	return partitions, senders
 }
 
 // The server paginates the lists, so the page stays small and fast with many partitions and producers.
 func TestPageWithManyPartitionsAndProducers(t *testing.T) {
 	g := newPageServer(t)
-	partitions, producers := createAndFillTopic(t, g, "orders")
-	again := &manualProducer{g: g, topic: "orders", partition: 77 % partitions, pid: 77}
+	partitions, senders := createAndFillTopic(t, g, "orders")
+	again, sought := senders[77], senders[123]
 	again.mustSend(0, 0, `1`)
 	shop, err := g.client.ClaimProducer(t.Context(), "shop")
 	if err != nil {
@@ -402,9 +404,9 @@ func TestPageWithManyPartitionsAndProducers(t *testing.T) {
 	first := `document.querySelector("tbody th").textContent`
 	p.waitUntil(`document.querySelectorAll("tbody tr").length === 100`)
 	eval[chromedp.Void](p, `[...document.querySelectorAll("thead button")].find((b) => b.textContent === "Duplicates").click()`)
-	p.waitUntil(first + ` === "77"`)
-	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), "123"))
-	p.waitUntil(first + ` === "123" && document.querySelectorAll("tbody tr").length === 1`)
+	p.waitUntil(first + ` === "` + again.id() + `"`)
+	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), sought.id()))
+	p.waitUntil(first + ` === "` + sought.id() + `" && document.querySelectorAll("tbody tr").length === 1`)
 	eval[chromedp.Void](p,
 		`(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.waitUntil(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
@@ -416,7 +418,7 @@ func TestPageWithManyPartitionsAndProducers(t *testing.T) {
 	}
 
 	if os.Getenv(pageSizeVariable) != "" { // when nothing else keeps the machine busy
-		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, producers,
+		t.Logf("%d partitions, %d producers: tasks of more than 50 ms: %s", partitions, len(senders),
 			eval[string](p, `JSON.stringify(window.tasks)`))
 		if took := eval[float64](p, `Math.max(0, ...window.tasks.map(([ms]) => ms))`); took > longestPageTaskMs {
 			t.Errorf("the page blocked the main thread for %.0f ms, want at most %d", took, longestPageTaskMs)

@@ -24,6 +24,7 @@ func (s *testStore) claim(name, principal string) (*Named[int], error) {
 func TestClaimsKeepTheIDAndRaiseTheEpoch(t *testing.T) {
 	t.Parallel()
 	s := newTestStore(t, 1)
+	s.OmitGap()
 
 	// The first claim is made without access control, so the second one makes anna the owner.
 	for epoch, principal := range []string{"", "anna", "anna"} {
