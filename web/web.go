@@ -8,8 +8,7 @@
 // The files in static/swagger-ui and static/fonts are unmodified third-party work, with their licenses beside
 // them.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package web
 
 import (

@@ -10,8 +10,7 @@
 //
 // The searched data is untrusted, so the running time is linear in its length even in the worst case.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package search
 
 import (

@@ -2,8 +2,7 @@
 // webhooks. A push is a consumer that the server runs itself, and that posts each record to a target URL. The
 // package works with a [store.Engine] and plain headers and bytes; package server adds the HTTP routes.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 //
 // A [Service] stores sources and pushes as settings of their topics ([store.Settings]), with the secrets
 // encrypted by a [Key]. Each server watches the settings, and derives from them which requests it accepts and

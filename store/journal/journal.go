@@ -7,8 +7,7 @@
 // and rotates the log to the next of its three files. A file is reused only after two checkpoints, so recovery
 // can also start from the second-newest checkpoint.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 //
 // # File format
 //

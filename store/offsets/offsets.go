@@ -5,8 +5,7 @@
 // committed offset is that of the first unfinished record, and a Set holds the later offsets that are already
 // complete.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package offsets
 
 import (

@@ -1,8 +1,7 @@
 // Package progress lets the caller of a long operation of a storage engine, such as a backup, see how far it has
 // come. The callback travels in the context, so it passes through any wrapper of the engine.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package progress
 
 import "context"

@@ -10,8 +10,7 @@
 // storage engine can therefore keep the old state until its commit has succeeded, and a rejected batch cannot
 // change anything.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 //
 // # The rules
 //

@@ -1,8 +1,7 @@
 // Package certtest generates CA, server and client certificates for tests, in memory or as files. Start with
 // [NewCA].
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package certtest
 
 import (

@@ -2,8 +2,7 @@
 // preserves the order of each partition. With a higher concurrency, it preserves the order per record key, and
 // a failing record blocks only its own key.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 //
 // A [Worker] is a member of the consumer, like a member of a Kafka consumer group. It leases partitions from a
 // [Log], and posts their records to a [Target]. The Log is the storage engine in a server, and the HTTP API in

@@ -5,8 +5,7 @@
 // only the body, and add it to the presets list. Many senders need no preset of their own, because the
 // configurable presets in hmac.go and token.go cover them.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package signature
 
 import (

@@ -8,8 +8,7 @@
 // Start with [Open] and [Check] in boltfile.go. The page checks are in the internal package page, and hole punching
 // is in punch.go.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package boltfile
 
 import (

@@ -6,8 +6,7 @@
 // (new_file.go), which package bolt then upgrades like any other. Both layouts are frozen. Start reading at
 // [Open], and continue in convert.go.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package importer
 
 import (

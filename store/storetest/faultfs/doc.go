@@ -10,6 +10,5 @@
 //
 // An fsync is only recorded. The backing directory is never synced.
 //
-// This package is an implementation detail of oncelog. It is public only so that programs which already import it
-// keep working, and it gains no new exported names.
+// This package is an implementation detail of oncelog, and can change in any release.
 package faultfs

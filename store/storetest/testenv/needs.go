@@ -5,7 +5,7 @@
 // failure: ONCELOG_REQUIRE_PROGRAMS for programs, and ONCELOG_REQUIRE_MOUNTS for root and FUSE.
 //
 // This package is an implementation detail of oncelog's own tests. It is public only because tests in all top-level
-// directories import it, and it gains no new exported names.
+// directories import it.
 package testenv
 
 import (
