@@ -4,13 +4,16 @@ package openapi
 // created, and keeps its value when the topic is updated.
 type TopicConfig struct {
 	// How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are
-	// deleted.
+	// deleted, so a record can stay up to twice as long. 0 is refused.
 	RetentionMs *int64 `json:"retentionMs,omitzero" minimum:"-1" example:"-1"`
-	// The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
+	// The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit. A partition can
+	// hold up to twice as much. 0 is refused.
 	RetentionBytes *int64 `json:"retentionBytes,omitzero" minimum:"-1" example:"-1"`
-	// The size at which a segment is closed, in bytes.
+	// The size at which a segment is closed, in bytes. Except on Kafka, it is closed earlier at half of
+	// `retentionBytes`.
 	SegmentBytes *int64 `json:"segmentBytes,omitzero" minimum:"1024" example:"67108864"`
-	// The age at which a segment is closed, in milliseconds.
+	// The age at which a segment is closed, in milliseconds. Except on Kafka, it is closed earlier at half of
+	// `retentionMs`.
 	SegmentMs *int64 `json:"segmentMs,omitzero" minimum:"1" example:"604800000"`
 	// The maximum total size of the keys, values and headers in one batch, in bytes.
 	MaxBatchBytes *int64 `json:"maxBatchBytes,omitzero" minimum:"1" maximum:"33554432" format:"int64" example:"1048576"`

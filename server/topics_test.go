@@ -128,7 +128,7 @@ func TestIfMatchRace(t *testing.T) {
 			if i%2 == 0 {
 				statuses[i] = e.do("DELETE", "/topics/t", "", "If-Match: "+tag).status
 			} else {
-				statuses[i] = e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"retentionMs":%d}`, i), "If-Match: "+tag).status
+				statuses[i] = e.doJSON("PATCH", "/topics/t", fmt.Sprintf(`{"retentionMs":%d}`, i+1), "If-Match: "+tag).status
 			}
 		})
 	}

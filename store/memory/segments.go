@@ -83,8 +83,8 @@ func (s *Store) rollSegment(p *partition) {
 // bytes.
 func (p *partition) shouldRollSegment(batchBytes, now int64) bool {
 	seg := p.activeSegment()
-	isFull := seg.bytes+batchBytes > p.topic.Config.SegmentBytes
-	isOld := now-seg.createdAt >= p.topic.Config.SegmentMs
+	isFull := seg.bytes+batchBytes > p.topic.Config.RollBytes()
+	isOld := now-seg.createdAt >= p.topic.Config.RollMs()
 	return len(seg.batches) > 0 && (isFull || isOld)
 }
 

@@ -270,6 +270,7 @@ func testSegmentRollByAge(e *testEnv) {
 }
 
 func testRetention(t *testing.T, f Factory) {
+	t.Run("zero", func(t *testing.T) { testRetentionOfZeroIsRefused(newTestEnv(t, f)) })
 	if f.Sweep == nil {
 		t.Skip("the engine cannot be made to apply retention")
 	}
@@ -277,6 +278,8 @@ func testRetention(t *testing.T, f Factory) {
 	t.Run("keeps-state", func(t *testing.T) { testRetentionKeepsProducerState(newTestEnv(t, f)) })
 	if !f.Traits.RealTime {
 		t.Run("age", func(t *testing.T) { testRetentionByAge(newTestEnv(t, f)) })
+		t.Run("bytes-with-default-segments", func(t *testing.T) { testSizeLimitWithDefaultSegments(newTestEnv(t, f)) })
+		t.Run("age-with-default-segments", func(t *testing.T) { testAgeLimitWithDefaultSegments(newTestEnv(t, f)) })
 	}
 }
 
@@ -347,10 +350,9 @@ func testRetentionByAge(e *testEnv) {
 	e.expectValues(p, 4, "newer")
 }
 
-// testRetentionKeepsProducerState checks that a producer's state is kept after retention has deleted all its
-// records.
+// testRetentionKeepsProducerState checks that a producer's state is kept after retention has deleted its records.
 func testRetentionKeepsProducerState(e *testEnv) {
-	p := e.createTopic(func(c *store.Config) { c.RetentionBytes = 0 })
+	p := e.createTopic(func(c *store.Config) { c.RetentionBytes = 1 })
 	pid := e.newProducerID()
 	for i := range int64(6) {
 		e.expectStored(idempotentAppend(p, pid, 0, i, 1), i)
@@ -358,7 +360,7 @@ func testRetentionKeepsProducerState(e *testEnv) {
 	}
 
 	e.applyRetention()
-	e.expectBounds(p, 6, 6)
+	e.expectBounds(p, 5, 6)
 	e.expectDuplicateWithoutOffsets(idempotentAppend(p, pid, 0, 0, 1))
 	e.expectDuplicate(idempotentAppend(p, pid, 0, 1, 1), 1)
 	e.expectStored(idempotentAppend(p, pid, 0, 6, 1), 6)

@@ -1,9 +1,7 @@
 package endtoend
 
 import (
-	"bufio"
 	"bytes"
-	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -131,63 +129,4 @@ func clearTerminalModes(t *testing.T, terminal *os.File, cleared uint32) {
 
 	modes.Lflag &^= cleared
 	must(t, unix.IoctlSetTermios(int(terminal.Fd()), unix.TCSETS, modes))
-}
-
-// updateTopicOnTerminal runs "topic update", and returns its exit code and what it has shown. With pressesCtrlC, it
-// interrupts the command as soon as that offers it.
-func updateTopicOnTerminal(t *testing.T, g *serverProcess, pressesCtrlC bool, args ...string) (int, string) {
-	t.Helper()
-	screen, terminal := openTerminal(t)
-	cmd := exec.CommandContext(t.Context(), "oncelog", append([]string{"topic", "update", "--url", g.url}, args...)...)
-	cmd.Stdin, cmd.Stderr = terminal, terminal
-	must(t, cmd.Start())
-	must(t, terminal.Close())
-
-	var shown strings.Builder
-	for lines := bufio.NewScanner(io.TeeReader(screen, &shown)); lines.Scan(); {
-		if pressesCtrlC && strings.Contains(lines.Text(), "Ctrl-C") {
-			must(t, cmd.Process.Signal(os.Interrupt))
-		}
-	}
-
-	_ = cmd.Wait()
-	return cmd.ProcessState.ExitCode(), shown.String()
-}
-
-func TestRetentionOfZeroWarnsAndLeavesTimeForCtrlC(t *testing.T) {
-	t.Parallel()
-	g := newServerProcess(t)
-	g.createTopic("empty", 1, openapi.TopicConfig{})
-	for _, topic := range []string{"kept", "purged", "script"} {
-		g.createTopic(topic, 2, openapi.TopicConfig{})
-		g.appendRecords(topic, 1, textRecord("order"))
-	}
-
-	for _, flag := range []string{"--retention", "--retention-bytes"} {
-		advice := flag + " unlimited"
-		if code, shown := updateTopicOnTerminal(t, g, true, "kept", flag, "0"); code != exitFailure || !strings.Contains(shown, advice) {
-			t.Errorf("Ctrl-C gave exit code %d after %q, want 1 after %q", code, shown, advice)
-		}
-		if code, shown := updateTopicOnTerminal(t, g, true, "empty", flag, "0"); code != exitOK {
-			t.Errorf("an empty topic gave exit code %d after %q, want 0 without a wait", code, shown)
-		}
-
-		code, _, said := g.runWithInput("", "topic", "update", "script", flag, "0")
-		if code != exitOK || !strings.Contains(said, advice) || strings.Contains(said, "Ctrl-C") {
-			t.Errorf("a script got exit code %d and %q, want 0 and %q without a wait", code, said, advice)
-		}
-		g.wantOutputContains(exitOK, "topic create new"+flag+" "+flag+" 0", advice)
-	}
-
-	if code, shown := updateTopicOnTerminal(t, g, true, "kept", "--retention", "30d"); code != exitOK || shown != "" {
-		t.Errorf("another limit gave exit code %d after %q, want 0 without a warning", code, shown)
-	}
-	if code, shown := updateTopicOnTerminal(t, g, false, "purged", "--retention", "0s"); code != exitOK {
-		t.Errorf("waiting gave exit code %d after %q, want 0", code, shown)
-	}
-
-	waitUntil(t, startTimeout, "the topic is purged", func() bool { return g.oncelog("consume", "purged") == "" })
-	if got := g.oncelog("consume", "kept"); got != "order\n" {
-		t.Errorf("after Ctrl-C, the topic has %q, want its record", got)
-	}
 }

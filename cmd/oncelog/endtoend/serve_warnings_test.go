@@ -12,28 +12,6 @@ import (
 	"github.com/oncelog/oncelog/producer"
 )
 
-func TestRetentionBelowOneSegmentIsWarnedOf(t *testing.T) {
-	t.Parallel()
-	g := newServerProcess(t)
-	for _, c := range []struct{ command, names string }{
-		{"create plain", ""},
-		{"create large --retention 7d --retention-bytes 64MiB", ""},
-		{"create fitted --retention 1h --segment-age 10m --retention-bytes 4MiB --segment-bytes 1MiB", ""},
-		{"create small --retention-bytes 4MiB", "--segment-bytes"},
-		{"create short --retention 1h", "--segment-age"},
-		{"update small --label unrelated", ""},
-		{"update small --retention-bytes unlimited", ""},
-		{"update plain --retention-bytes 4MiB", "--segment-bytes"},
-		{"update fitted --segment-bytes 8MiB", "--segment-bytes"},
-		{"update fitted --segment-age 1d", "--segment-age"},
-	} {
-		stderr := g.startCommand(strings.Fields("topic " + c.command)...).wait(exitOK)
-		if (stderr == "") != (c.names == "") || !strings.Contains(stderr, c.names) || strings.Count(stderr, "\n") > 1 {
-			t.Errorf("topic %s printed %q, want one warning about %q", c.command, stderr, c.names)
-		}
-	}
-}
-
 // A full store starts no new segment, so only the advised trim frees space.
 func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 	t.Parallel()
@@ -53,9 +31,9 @@ func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 	if !errors.Is(err, producer.CodeStorageFull) {
 		t.Fatalf("append = %v, want storage-full", err)
 	}
-	g.awaitFindings(t, 3, "--segment-bytes")
+	g.awaitFindings(t, 3, "whole segments")
 
-	stderr := g.startCommand("topic", "update", "t", "--retention-bytes", "2MiB", "--segment-bytes", "1MiB").wait(exitOK)
+	stderr := g.startCommand("topic", "update", "t", "--retention-bytes", "2MiB").wait(exitOK)
 	_, command, _ := strings.Cut(stderr, "run: oncelog ")
 	words := strings.Fields(command)
 	if !slices.Contains(words, "-N") {

@@ -114,7 +114,7 @@ func TestRetention(t *testing.T) {
 	}{
 		"no limit":                          {keep, keep, long, nil, false, 0},
 		"the active segment is due to roll": {keep, keep, 1000, nil, true, 0},
-		"exactly the age limit stays":       {2000, keep, long, nil, false, 10},
+		"exactly the age limit stays":       {2000, keep, long, nil, true, 10},
 		"everything is too old":             {999, keep, long, nil, true, 30},
 		"a clock jump does not count":       {2200, keep, long, []clock.Jump{{At: 4000, Excess: 900}}, false, 0},
 		"the size limit must remain":        {keep, 201, long, nil, false, 0},
@@ -132,7 +132,7 @@ func TestRetention(t *testing.T) {
 func TestNextRetentionTime(t *testing.T) {
 	t.Parallel()
 	l := threeSegments(t)
-	for retentionMs, want := range map[int64]int64{store.Keep: 8000, 9000: 8000, 4000: 5000} {
+	for retentionMs, want := range map[int64]int64{store.Keep: 8000, 11_000: 8000, 9000: 7500, 3000: 4000} {
 		if got := l.NextRetentionTime(&store.Config{SegmentMs: 5000, RetentionMs: retentionMs}, clockWith()); got != want {
 			t.Errorf("with a retention of %d ms: got %d, want %d", retentionMs, got, want)
 		}

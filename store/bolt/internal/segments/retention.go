@@ -37,7 +37,7 @@ func (l *List) Retention(c *store.Config, clk *clock.Clock, now int64) (roll boo
 func (l *List) NextRetentionTime(c *store.Config, clk *clock.Clock) int64 {
 	at := int64(math.MaxInt64)
 	if active := l.Active(); active.Batches > 0 {
-		at = clk.After(active.CreatedAt, c.SegmentMs)
+		at = clk.After(active.CreatedAt, c.RollMs())
 	}
 	if oldest := &l.all[0]; oldest.Batches > 0 && c.RetentionMs != store.Keep {
 		at = min(at, clk.After(oldest.LastAt, c.RetentionMs))

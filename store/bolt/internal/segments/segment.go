@@ -51,12 +51,12 @@ func (s *Segment) Add(e *event.Event) {
 // MustRollBefore reports whether the segment is too large or too old to take a batch of the given size. An empty
 // segment takes any batch, even one that exceeds the size limit by itself.
 func (s *Segment) MustRollBefore(batchBytes int64, c *store.Config, clk *clock.Clock, now int64) bool {
-	return s.Batches > 0 && s.Bytes+batchBytes > c.SegmentBytes || s.isDueToRoll(c, clk, now)
+	return s.Batches > 0 && s.Bytes+batchBytes > c.RollBytes() || s.isDueToRoll(c, clk, now)
 }
 
 // isDueToRoll reports whether the segment has batches and has reached the topic's maximum segment age.
 func (s *Segment) isDueToRoll(c *store.Config, clk *clock.Clock, now int64) bool {
-	return s.Batches > 0 && clk.Age(s.CreatedAt, now) >= c.SegmentMs
+	return s.Batches > 0 && clk.Age(s.CreatedAt, now) >= c.RollMs()
 }
 
 // Successor returns the empty segment that follows this one when it is rolled at the given time.

@@ -1,0 +1,32 @@
+package endtoend
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+func TestRetentionOfZeroIsRefused(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	for _, flag := range []string{"--retention", "--retention-bytes"} {
+		g.wantOutputContains(exitUsage, "topic update t "+flag+" 0", flag+" unlimited")
+		g.wantOutputContains(exitUsage, "topic create new "+flag+" 0", "topic trim")
+	}
+
+	for _, zero := range []openapi.TopicConfig{{RetentionMs: new(int64(0))}, {RetentionBytes: new(int64(0))}} {
+		_, errCreate := g.client.CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "new", TopicConfig: zero})
+		_, _, errPut := g.client.PutTopic(t.Context(), "new", openapi.PutTopicRequest{TopicConfig: zero})
+		_, errUpdate := g.client.UpdateTopic(t.Context(), "t", openapi.PutTopicRequest{TopicConfig: zero}, nil)
+
+		for i, err := range []error{errCreate, errPut, errUpdate} {
+			if !errors.Is(err, producer.CodeInvalidArgument) {
+				t.Errorf("request %d = %v, want invalid-argument", i, err)
+			}
+		}
+	}
+}
