@@ -21,7 +21,8 @@ type TopicConfig struct {
 	ProducerExpiryMs *int64 `json:"producerExpiryMs,omitzero" minimum:"1" example:"604800000"`
 	// The maximum number of producers in a partition. Beyond it, those that have been idle longest expire.
 	MaxProducers *int64 `json:"maxProducers,omitzero" minimum:"1" example:"1000000"`
-	// How long an Idempotency-Key is remembered, in milliseconds.
+	// How long an Idempotency-Key is remembered, in milliseconds. A retry after half of this time starts it again,
+	// except on Kafka.
 	IdempotencyMs *int64 `json:"idempotencyMs,omitzero" minimum:"1" example:"604800000"`
 	// If true, the topic rejects appends that have neither pid, epoch and baseSeq nor an Idempotency-Key
 	// header.

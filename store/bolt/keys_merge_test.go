@@ -78,9 +78,11 @@ func TestKeysAgainstAModel(t *testing.T) {
 		from, lifetime := rnd.IntN(3000), []time.Duration{time.Minute, time.Hour, 5 * time.Hour}[rnd.IntN(3)]
 		u, want := numberedRecords(p, from, from+1+rnd.IntN(perSlice)), 0
 		for n := range len(u.RecordKeys.Texts) {
-			if clock.Now().Before(expires[from+n]) {
+			remaining := expires[from+n].Sub(clock.Now())
+			if remaining > 0 {
 				want++
-			} else {
+			}
+			if remaining <= lifetime/2 {
 				expires[from+n] = clock.Now().Add(lifetime)
 			}
 		}

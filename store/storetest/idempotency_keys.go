@@ -17,6 +17,7 @@ func testIdempotencyKeys(t *testing.T, f Factory) {
 		"units":       testIdempotencyKeyOfTransaction,
 		"concurrent":  testConcurrentAppendsWithSameKey,
 		"expiry":      testIdempotencyKeyExpiry,
+		"renewal":     testRetryRenewsIdempotencyKey,
 		"at-least":    testIdempotencyKeyMinimumLifetime,
 		"restart":     testIdempotencyKeysSurviveRestart,
 	} {
@@ -280,8 +281,8 @@ func testConcurrentAppendsWithSameKey(e *testEnv) {
 	}
 }
 
-// testIdempotencyKeyExpiry checks that a key expires IdempotencyMs after its append was stored. Neither retries
-// nor a later change of that setting move the expiry time.
+// testIdempotencyKeyExpiry checks that a key expires IdempotencyMs after its append was stored. Lowering that
+// setting later does not move the expiry time, even with a retry.
 func testIdempotencyKeyExpiry(e *testEnv) {
 	if e.factory.Traits.RealTime {
 		e.t.Skip("the engine has a clock of its own")
@@ -302,8 +303,8 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 		e.t.Fatal(err)
 	}
 
-	e.clock.Add(5*time.Second - time.Millisecond)
 	e.expectDuplicateWithKey("k", plainAppend(p, "x"), first)
+	e.clock.Add(5*time.Second - time.Millisecond)
 	e.expectIdempotencyKeyFound("k", p, first)
 
 	e.clock.Add(time.Millisecond)
@@ -311,7 +312,7 @@ func testIdempotencyKeyExpiry(e *testEnv) {
 	second := e.expectStoredWithKey("k", plainAppend(p, "y"), 1)
 
 	e.clock.Add(999 * time.Millisecond)
-	e.expectDuplicateWithKey("k", plainAppend(p, "y"), second)
+	e.expectIdempotencyKeyFound("k", p, second)
 	e.clock.Add(time.Millisecond)
 	e.expectStoredWithKey("k", plainAppend(p, "x"), 2)
 }

@@ -154,8 +154,11 @@ func (c *Clock) Row() Row {
 }
 
 // Age returns the milliseconds that really passed between two timestamps, excluding wall clock jumps.
-func (c *Clock) Age(from, to int64) int64 {
-	jumps := c.Row().Jumps
+func (c *Clock) Age(from, to int64) int64 { return c.Row().Age(from, to) }
+
+// Age is like [Clock.Age], but takes no lock. It is right for timestamps that were issued before the row was taken.
+func (r Row) Age(from, to int64) int64 {
+	jumps := r.Jumps
 	age := to - from
 	for i := len(jumps) - 1; i >= 0 && jumps[i].At > from; i-- {
 		if jumps[i].At <= to {

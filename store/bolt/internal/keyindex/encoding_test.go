@@ -46,7 +46,7 @@ func TestSortedRunsKeepLargeNumbers(t *testing.T) {
 	t.Parallel()
 	db := rowtest.Open(t)
 	for _, n := range rowtest.LargeNumbers() {
-		want := &sortedRun{number: uint64(n), newestKeyTime: n + 1, maxTTL: n + 2, bytes: n + 3}
+		want := &sortedRun{number: uint64(n), lifetime: lifetime{flushedAt: n + 1, maxTTL: n + 2}, bytes: n + 3}
 		want.filter = newBloomFilter(1)
 		rowtest.Update(t, db, func(tx *bbolt.Tx) error { return row.Put(tx, want.encodeHeaderAndBloomFilter()) })
 

@@ -51,9 +51,10 @@ func (sc Scope) Hash(key string) Hash {
 // Entry is the index's value for an idempotency key. It describes what was stored in the topic under that key:
 // either the appends of one atomic write, or a single record.
 type Entry struct {
-	At, TTL int64           // At is when the key was stored (Unix ms); TTL is how long it is remembered (ms)
-	Digest  sequence.Digest // payload digest of the whole atomic write
-	Ranges  []Range         // where each append was stored, in request order
+	At     int64           // when the records were appended (Unix ms); a renewal does not change it
+	TTL    int64           // how long after At the key is remembered (ms); a renewal raises it
+	Digest sequence.Digest // payload digest of the whole atomic write
+	Ranges []Range         // where each append was stored, in request order
 
 	// OfRecord is true if the idempotency key identifies a single record instead of a whole request. Such an
 	// entry has no digest.
@@ -153,6 +154,29 @@ func (e *Entry) isExpired(c *clock.Clock, now int64) bool {
 	// Try a plain subtraction first, because it is cheap and rules out most keys. Age then confirms the expiry
 	// with wall clock jumps deducted.
 	return now-e.At >= e.TTL && c.Age(e.At, now) >= e.TTL
+}
+
+// Renew makes the key last for lifetime from now on, if its renewal is due. It reports whether it has changed e.
+func (e *Entry) Renew(c *clock.Clock, now, lifetime int64) bool {
+	age := c.Age(e.At, now)
+	if !store.IsKeyDueForRenewal(e.TTL-age, lifetime) {
+		return false
+	}
+	e.TTL = min(age+lifetime, sequence.Max)
+	return true
+}
+
+// Supersedes reports whether entry is a newer entry of its key than other, which may be nil. It is either from a later
+// append, or a later renewal.
+func Supersedes(entry, other []byte) bool {
+	if other == nil {
+		return true
+	}
+
+	var a, b Entry
+	a.decodeTimestampAndTTL(&row.Reader{Rest: entry})
+	b.decodeTimestampAndTTL(&row.Reader{Rest: other})
+	return a.At > b.At || a.At == b.At && a.TTL > b.TTL
 }
 
 // appendKeyToRow appends a key's hash and its length-prefixed entry to the row value b.

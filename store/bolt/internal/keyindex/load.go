@@ -63,9 +63,8 @@ func (ix *Index) loadLegacySortedRuns(tx *bbolt.Tx) (all []*sortedRun, err error
 
 		b := row.Reader{Rest: value}
 		run := &sortedRun{
-			number:        serialNumberFromRowKey(key),
-			newestKeyTime: b.Number(sequence.Max),
-			maxTTL:        b.Number(sequence.Max),
+			number:   serialNumberFromRowKey(key),
+			lifetime: lifetime{flushedAt: b.Number(sequence.Max), maxTTL: b.Number(sequence.Max)},
 		}
 		if len(b.Rest) == 0 {
 			return nil, row.ErrDamaged
@@ -129,7 +128,7 @@ func (run *sortedRun) loadHeaderAndBloomFilter(tx *bbolt.Tx) error {
 	}
 
 	b := row.Reader{Rest: header}
-	run.newestKeyTime = b.Number(sequence.Max)
+	run.flushedAt = b.Number(sequence.Max)
 	run.maxTTL = b.Number(sequence.Max)
 	run.bytes = b.Number(sequence.Max)
 	run.prefix.depth = int(b.Number(maxDepth))

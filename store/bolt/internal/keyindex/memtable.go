@@ -77,9 +77,6 @@ func (t *Table) Reset() {
 	t.keys, t.entries, t.bytes = t.keys[:0], t.entries[:0], 0
 }
 
-// Has reports whether the table contains a key, even an expired one.
-func (t *Table) Has(h Hash) bool { return t.set.indexOf(&h) >= 0 }
-
 // Get returns the entry of a key, or nil.
 func (t *Table) Get(h Hash) []byte {
 	number := t.set.indexOf(&h)
