@@ -73,20 +73,14 @@ func TestResendingTheRecordsThatARepairHasLost(t *testing.T) {
 	}
 
 	repair := "oncelog restore --damaged " + g.data + " new-data"
-	w.wantShownLines(repair, `warning: … a redelivered webhook… "Resend the lost records" …`, w.run(repair))
+	w.wantShownLines(repair, `warning: … a repeated import … "Resend the lost records" …`, w.run(repair))
 	g.removeDataDir()
 	w.serve([]string{"--data", "new-data"}, "")
 	w.useServer(w.served)
 	sendEverything(w.served)
-	wantPaymentEvents(t, w.served, "1 3")
-	const find = "oncelog source find payments lost-event"
-	w.wantShownLines(find, "payments 0 1 …", w.run(find))
+	wantPaymentEvents(t, w.served, "1 3 lost-event")
 
 	w.writeFile("app.log", first+lost+last+"new\n")
-	w.replacements = []string{"localhost:8080", w.served.url}
-	w.stubs = map[string]func(){
-		"# Have the sender redeliver only the lost events.": func() { deliverEvents(t, w.served, "lost-event", "lost-event") },
-	}
 	w.runSection("Resend the lost records")
 
 	deliverEvents(t, w.served, "1", "lost-event", "4")

@@ -23,6 +23,7 @@ type partition struct {
 	stored     layout.Partition
 	segments   []segments.Segment // never empty; only their base offsets are reliable before writeSegments
 	erased     records.Holes
+	lost       records.Holes // the offsets that this repair has given up
 	end        int64
 	eventCount uint64
 

@@ -100,7 +100,9 @@ func (p *partition) eraseLost(missing records.Span) error {
 	removed := p.erased.WithAllBelow(p.stored.Earliest)
 	for from := removed.NextRecord(missing.From); from < missing.To; {
 		to := min(missing.To, removed.NextHole(from), p.segmentEnd(from))
-		p.report.addLost(p.name, records.Span{From: from, To: to})
+		lost := records.Span{From: from, To: to}
+		p.lost = p.lost.With(lost)
+		p.report.addLost(p.name, lost)
 		if err := p.out.put(row.InErased, p.key(from), row.Encode(to)); err != nil {
 			return err
 		}

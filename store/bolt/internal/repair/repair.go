@@ -10,7 +10,7 @@
 // It reads the file with its own page walker, because bbolt trusts its pages. A lost branch page costs all rows below
 // it, which can be all rows of a bucket. For what is lost, the new file has:
 //
-//   - Records: their offsets, as erased.
+//   - Records: their offsets, as erased, and none of their idempotency keys.
 //   - Events, or the base snapshot: one snapshot with the producers' final state, and a history of batches without
 //     producers.
 //   - The row of a segment or partition: one that is computed from the other rows.
@@ -75,6 +75,7 @@ func (s *Source) Rebuild(ctx context.Context, path string, o *bbolt.Options, p P
 		r.inspectPartitions,
 		r.repairProducerIDs,
 		r.repairPartitions,
+		r.forgetKeysOfLostRecords,
 		r.repairCounters,
 		r.reportLostLog,
 	} {
