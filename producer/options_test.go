@@ -49,7 +49,7 @@ func TestLogger(t *testing.T) {
 		p := w.producer(producer.WithLogger(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
 
 		sendAll(p, 0, 3)
-		closeProducer(t, p)
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeInvalidArgument)
 
 		for _, want := range []string{
 			`DEBUG msg="an append has failed" topic=t`, "WARN msg=", "reason=refused", `ERROR msg="records were given up on"`,

@@ -49,7 +49,10 @@ func TestTimeoutOfAnUnsentBatchWrapsTheCause(t *testing.T) {
 			p := w.producer(producer.WithMaxInFlight(1))
 			defer closeProducer(t, p)
 
-			err := wantFailure(t, sendAll(p, 0, 2)[1], producer.CodeDeliveryTimeout, openapi.NotApplied)
+			sent := sendAll(p, 0, 2)
+			_, _ = sent[0].Wait(t.Context()) // so that Close does not report it
+
+			err := wantFailure(t, sent[1], producer.CodeDeliveryTimeout, openapi.NotApplied)
 			if !errors.Is(err, errReset) {
 				t.Errorf("%s: the error lacks the cause: %v", op, err)
 			}

@@ -3,7 +3,7 @@ package producer_test
 import (
 	"errors"
 	"fmt"
-	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 
@@ -72,29 +72,36 @@ func TestGoroutinesMayShareATx(t *testing.T) {
 	})
 }
 
-func TestIgnoredErrorOfTxSendIsWarnedOfOnceForEachCause(t *testing.T) {
+func TestIgnoredErrorOfTxSendFailsTheTransaction(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log := logtest.Capture(t)
 		p := w.producer()
 		defer closeProducer(t, p)
-		misspelt, invalid := producer.Record{Topic: "misspelt", Value: []byte("v")}, recTo(-1, "v")
 
-		err := p.Transact(t.Context(), func(tx *producer.Tx) error { return tx.Send(misspelt) })
-		wantErrorContaining(t, err, producer.CodeUnknownTopic)
-		log.Want()
-
-		for _, ignored := range []producer.Record{invalid, invalid, misspelt, misspelt} {
-			noError(t, p.Transact(t.Context(), func(tx *producer.Tx) error {
-				_ = tx.Send(ignored)
+		for first, code := range map[*producer.Record]producer.Code{
+			{Topic: "misspelt"}:                    producer.CodeUnknownTopic,
+			{Topic: "t", Key: make([]byte, 1<<20)}: producer.CodeTooLarge,
+		} {
+			err := p.Transact(t.Context(), func(tx *producer.Tx) error {
+				_ = tx.Send(*first)
+				for n := range 20 {
+					_ = tx.Send(recTo(-1, fmt.Sprint("invalid ", n)))
+				}
 				return tx.Send(rec("rest"))
-			}))
+			})
+
+			wantErrorContaining(t, err, code, "tx.Send has failed")
+			if outcome := producer.OutcomeOf(err); outcome != openapi.NotApplied {
+				t.Errorf("got the outcome %s, want not-applied", outcome)
+			}
 		}
-		log.Want(`topic=t error="invalid-argument`, `topic=misspelt error="GET /topics/misspelt: unknown-topic`)
-		w.wantLog(0, "rest", "rest", "rest", "rest")
+
+		w.wantLog(0)
+		log.Want()
 	})
 }
 
-func TestRecordThatIsSentAgainIsNotWarnedOf(t *testing.T) {
+func TestRecordThatIsAcceptedLaterDoesNotFailTheTransaction(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log := logtest.Capture(t)
 		p := w.producer()
@@ -111,80 +118,43 @@ func TestRecordThatIsSentAgainIsNotWarnedOf(t *testing.T) {
 	})
 }
 
-func TestPartitionerWithASignedHashIsWarnedOfOnce(t *testing.T) {
-	for result, wantWarnings := range map[int][]string{0: nil, -1: nil, -2: {"use an unsigned hash"}} {
-		for name, write := range map[string]writeFunc{"Send": writeBySend, "Append": writeByAppend, "Tx": writeByTransact} {
-			t.Run(fmt.Sprint(name, result), func(t *testing.T) {
-				inWorld(t, func(t *testing.T, w *world) {
-					log := logtest.Capture(t)
-					p := w.producer(producer.WithPartitioner(func(producer.Record, int) int { return result }))
-					defer closeProducer(t, p)
-
-					for range 2 {
-						noError(t, write(t.Context(), p, producer.Record{Topic: "t", Key: []byte("anna")}))
-					}
-					log.Want(wantWarnings...)
-				})
-			})
-		}
-	}
-}
-
-func TestNextWithoutANameIsWarnedOfOnce(t *testing.T) {
-	for name, wantWarnings := range map[string][]string{"importer": nil, "": {"create the producer with WithName"}} {
-		inWorld(t, func(t *testing.T, w *world) {
-			log := logtest.Capture(t)
-			var options []producer.Option
-			if name != "" {
-				options = append(options, producer.WithName(name))
-			}
-			p := w.producer(options...)
-			defer closeProducer(t, p)
-
-			p.Next("t", 0)
-			p.Next("t", 1)
-			log.Want(wantWarnings...)
-		})
-	}
-}
-
-func TestOnlyOverlappingLoopsOverAReaderAreWarnedOf(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		log := logtest.Capture(t)
-		p := w.producer()
+func TestPartitionerWithASignedHashFailsTheRecord(t *testing.T) {
+	forEachWrite(t, allWrites, func(t *testing.T, w *world, write writeFunc) {
+		result := -2
+		p := w.producer(producer.WithPartitioner(func(producer.Record, int) int { return result }))
 		defer closeProducer(t, p)
-		wantOffsets(t, sendAll(p, 0, 3), 0)
+		record := producer.Record{Topic: "t", Key: []byte("anna"), Value: []byte("v")}
 
-		reader := p.Client().ReadTopic("t", producer.Read{})
-		takeOne := func() {
-			for _, err := range reader.Records(t.Context()) {
-				noError(t, err)
-				break
-			}
+		wantErrorContaining(t, write(t.Context(), p, record), producer.CodeInvalidArgument, "use an unsigned hash")
+
+		result = -1
+		noError(t, write(t.Context(), p, record))
+		if got := slices.Concat(w.log(0), w.log(1), w.log(2)); len(got) != 1 {
+			t.Errorf("got the records %q, want only the second one", got)
 		}
-		takeOne()
-		for _, err := range reader.Records(t.Context()) {
-			noError(t, err)
-			log.Want()
-			takeOne()
-			break
-		}
-		log.Want("two loops use one TopicReader")
 	})
 }
 
-// The log's own record has the slip, so the warning is caused while the log holds its lock, and causes itself again.
-func TestWarningOfASlipNeitherDeadlocksNorLoops(t *testing.T) {
-	t.Parallel()
+func TestNextWithoutANameStopsTheProducer(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		log := &waitingLog{Handler: slog.DiscardHandler, lock: make(chan struct{}, 1)}
-		signed := producer.WithPartitioner(func(producer.Record, int) int { return -2 })
-		log.producer = w.producer(signed, producer.WithLogger(slog.New(log)))
-		defer closeProducer(t, log.producer)
+		p := w.producer()
 
-		log.print(lineOf("first"))
-		if lines := log.linesAfterAMinute(); len(lines) != 2 {
-			t.Errorf("got the lines %q, want the first one and one warning", lines)
-		}
+		p.Next("t", 0)
+
+		wantErrorContaining(t, writeBySend(t.Context(), p, rec("v")), producer.CodeStopped, "add WithName")
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeInvalidArgument, "add WithName")
+		w.wantLog(0)
+	})
+}
+
+func TestNilCallbackActsLikeSend(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+
+		p.SendFunc(t.Context(), rec("stored"), nil)
+		p.SendFunc(t.Context(), forUnknownTopic, nil)
+
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeUnknownTopic)
+		w.wantLog(0, "stored")
 	})
 }

@@ -2,6 +2,7 @@ package producer
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -69,5 +70,5 @@ func (p *Producer) dropMetadataIfPartitionMissing(at topicPartition, err error) 
 	}
 
 	// The entry is replaced instead of cleared, because a concurrent Send may be about to use its count.
-	p.topics[at.topic] = &topicMetadata{firstFetchDone: make(chan struct{}), peak: t.peak}
+	p.topics[strings.Clone(at.topic)] = &topicMetadata{firstFetchDone: make(chan struct{}), peak: t.peak}
 }

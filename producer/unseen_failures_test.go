@@ -16,7 +16,7 @@ var (
 	overTheLimit    = producer.Record{Topic: "t", Partition: new(0), Value: make([]byte, 200)}
 )
 
-func TestCloseWarnsOfUncheckedFailures(t *testing.T) {
+func TestCloseReturnsTheFirstUncheckedFailure(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		log, ctx := logtest.Capture(t), t.Context()
 		w.limitBatches(100)
@@ -35,9 +35,22 @@ func TestCloseWarnsOfUncheckedFailures(t *testing.T) {
 		if err := p.Flush(ctx); err != nil {
 			t.Error(err)
 		}
-		closeProducer(t, p)
+		wantErrorContaining(t, p.Close(ctx), producer.CodeUnknownTopic, "/topics/tt")
 		closeProducer(t, p)
 		log.Want(`records=2 topic=tt error="GET /topics/tt: unknown-topic`)
+	})
+}
+
+func TestCloseReturnsAnUncheckedRefusalWhateverTheLogger(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		log := logtest.Capture(t)
+		w.limitBatches(100)
+		p := w.producer(producer.WithLogger(slog.New(slog.DiscardHandler)))
+
+		p.Send(t.Context(), overTheLimit)
+
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeTooLarge)
+		log.Want()
 	})
 }
 
@@ -89,13 +102,14 @@ func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 			p.Send(ctx, overTheLimit)
 			_ = p.CloseTopic(ctx, "t")
 		}},
+		"Wait after Flush": {program: func(p *producer.Producer) {
+			sent := p.Send(ctx, overTheLimit)
+			_ = p.Flush(ctx)
+			_, _ = sent.Wait(ctx)
+		}},
 		"hook": {
 			[]producer.Option{producer.WithHook(func(any) {})},
 			func(p *producer.Producer) { p.Send(ctx, overTheLimit) },
-		},
-		"another logger": {
-			[]producer.Option{producer.WithLogger(slog.New(slog.DiscardHandler))},
-			func(p *producer.Producer) { p.Send(ctx, forUnknownTopic) },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -105,7 +119,7 @@ func TestCloseIsQuietIfErrorsAreHandled(t *testing.T) {
 				p := w.producer(c.options...)
 
 				c.program(p)
-				_ = p.Close(ctx)
+				closeProducer(t, p)
 
 				log.Want()
 			})

@@ -117,7 +117,7 @@ func TestCloseWaitsForASlowLog(t *testing.T) {
 
 		p := w.producer(producer.WithLogger(slog.New(log)))
 		p.Send(t.Context(), recTo(-1, "invalid"))
-		closeProducer(t, p)
+		wantErrorContaining(t, p.Close(t.Context()), producer.CodeInvalidArgument)
 
 		if got := slices.Concat(w.log(0), w.log(1), w.log(2)); len(got) != 1 || !strings.Contains(got[0], "have failed") {
 			t.Errorf("after Close, the log has stored %q, want the warning about the failed record", got)

@@ -1,10 +1,24 @@
 package consumer
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 )
+
+// newWorkerNames returns the names of a process's workers. They are numbered from a random multiple of 1,000, as in the
+// Python and TypeScript clients. A claim ends all leases of its name, so two processes with the same names would take
+// each other's partitions without end.
+func newWorkerNames(member string, workers int) []string {
+	first := 1000 * (1 + rand.Int64N(1_000_000_000))
+
+	names := make([]string, workers)
+	for i := range names {
+		names[i] = member + "-" + strconv.FormatInt(first+int64(i), 10)
+	}
+	return names
+}
 
 // memberNames tracks the group member names under which a worker holds its leases. A request under a name first
 // ends all leases of that name, so a name is used again only when the worker has finished with all of them.

@@ -3,13 +3,15 @@ package consumer_test
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 	"github.com/oncelog/oncelog/producer/internal/logtest"
-	"github.com/oncelog/oncelog/producer/internal/served"
 )
 
 // transformOneRecord runs a transform through a closed topic with one record.
@@ -17,8 +19,7 @@ func (v *virtualServer) transformOneRecord(handle func(*producer.Tx)) {
 	v.t.Helper()
 	v.send(0, "a")
 	v.close()
-	p, err := producer.New(served.BubbleURL, producer.WithTransport(v))
-	v.must(err)
+	p := v.newProducer()
 
 	c := consumer.Consumer{Topic: "in", Name: "c"}
 	v.must(c.Transact(v.t.Context(), p, func(_ context.Context, tx *producer.Tx, _ []producer.Stored) error {
@@ -43,37 +44,54 @@ func TestResultAfterTheHandlerHasReturnedIsRefused(t *testing.T) {
 	})
 }
 
-func TestResultForAMissingTopicIsWarnedOfIfTheHandlerIgnoresIt(t *testing.T) {
+func TestIgnoredErrorOfTxSendFailsTheCall(t *testing.T) {
 	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
-		log := logtest.Capture(t)
-		v.transformOneRecord(func(tx *producer.Tx) { _ = tx.Send(producer.Record{Topic: "deleted"}) })
+		v.send(0, "a")
+		v.close()
+		p := v.newProducer()
+		transact := func(c consumer.Consumer) error {
+			c.Topic, c.Name = "in", "c"
+			return c.Transact(t.Context(), p, func(_ context.Context, tx *producer.Tx, _ []producer.Stored) error {
+				_ = tx.Send(producer.Record{Topic: "deleted"})
+				return nil
+			})
+		}
 
-		log.Want("unless the record may be left out\" topic=deleted")
+		if err := transact(consumer.Consumer{}); !errors.Is(err, producer.CodeUnknownTopic) {
+			t.Errorf("Transact = %v, want unknown-topic", err)
+		}
+		v.wantCommitted(0)
+
+		v.must(transact(consumer.Consumer{DeadLetterTopic: "out", MaxAttempts: 1}))
+		if letters := v.records("out"); len(letters) != 1 {
+			t.Errorf("got %d dead letters, want 1", len(letters))
+		}
 	})
 }
 
-// Deployments overlap, so neither worker stops.
-func TestWorkersWithOneMemberAreToldOfEachOther(t *testing.T) {
+func TestProgramsWithOneMemberShareTheWork(t *testing.T) {
 	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
-		log := logtest.Capture(t)
-		v.send(0, keys(300, 300)...)
+		const records, perCall = 300, 10
+		v.send(0, keys(records, records)...)
+		v.close()
 
-		var replicas []runningWorker
+		var calls atomic.Int64
+		var programs errgroup.Group
 		for range 2 {
-			replicas = append(replicas, v.start(consumer.Consumer{Member: "billing"}, sleepingHandler(20*time.Millisecond)))
+			c := consumer.Consumer{Topic: "in", Name: "c", Member: "billing", MaxRecords: perCall}
+			programs.Go(func() error {
+				return c.Run(t.Context(), v.Client, func(_ context.Context, batch []producer.Stored) error {
+					if calls.Add(int64(len(batch))) > records+2*perCall {
+						return errors.New("more is repeated than the second program's start explains")
+					}
+					time.Sleep(300 * time.Millisecond)
+					return nil
+				})
+			})
 			time.Sleep(time.Second)
 		}
-		time.Sleep(10 * time.Second)
 
-		for _, text := range []string{`member \"billing-0`, "another program probably runs with the same member"} {
-			if !log.Contains(text) {
-				t.Errorf("the log lacks %q", text)
-			}
-		}
-		for _, w := range replicas {
-			if err := w.stop(); !errors.Is(err, context.Canceled) {
-				t.Errorf("a worker has ended with %v, want it to run until it is canceled", err)
-			}
-		}
+		v.must(programs.Wait())
+		v.wantCommitted(records)
 	})
 }
