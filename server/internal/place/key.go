@@ -79,6 +79,11 @@ func newTooLargeError(format string, actual, limit int) error {
 	}
 }
 
+// KeyNotUTF8 says why a header that is not UTF-8 cannot be an idempotency key. The same key from a client that does
+// send UTF-8 would have other bytes, so its record would be stored again.
+const KeyNotUTF8 = "is not UTF-8 (fetch and Python send headers as Latin-1); " +
+	"use only ASCII, or percent-encode the key"
+
 // setResult stores the value that was found for this part of the key, or an error if the value cannot be used
 // in an idempotency key.
 func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err error) {
@@ -91,6 +96,8 @@ func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err erro
 	case err != nil:
 	case len(text) == 0:
 		p.err = &Error{p.Place, "is empty"}
+	case p.Kind == Header && !utf8.Valid(text):
+		p.err = &Error{p.Place, KeyNotUTF8}
 	case kind != '"' && (kind != '0' || bytes.ContainsAny(text, ".eE")):
 		// Non-integer numbers are rejected because a retry could spell the same number differently, such as 1.5
 		// and 15e-1.

@@ -2,6 +2,7 @@ package place_test
 
 import (
 	"net/http"
+	"net/url"
 	"runtime"
 	"strconv"
 	"strings"
@@ -21,9 +22,9 @@ func FuzzJoinedKey(f *testing.F) {
 
 	f.Fuzz(func(t *testing.T, piece string, times uint16, last string) {
 		first := strings.Repeat(piece[:min(len(piece), 16)], int(times))
-		places := []place.Place{{Kind: place.Header, Name: "A"}, {Kind: place.Header, Name: "B"}}
-		got, err := keyOf(places, http.Header{"A": {first}, "B": {last}}, nil)
-		first, last = place.Unquote(first), place.Unquote(last)
+		places := []place.Place{{Kind: place.Form, Name: "a"}, {Kind: place.Form, Name: "b"}}
+		form := url.Values{"a": {first}, "b": {last}}.Encode()
+		got, err := keyOf(places, http.Header{"Content-Type": {place.MediaForm}}, []byte(form))
 		if first == "" || last == "" {
 			return
 		}

@@ -5,15 +5,14 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/oncelog/oncelog/server/internal/place"
 )
 
 // This file finds the keys of an append in its URL and headers, where they tell two requests with equal bodies
 // apart. It cannot ask the handler for them, because some requests are rejected before they reach one.
 
-const (
-	headerIdempotencyKey = "Idempotency-Key"
-	headerRecordKey      = "Record-Key"
-)
+const headerRecordKey = "Record-Key"
 
 // idempotencyKeyInHeaders returns the request's idempotency key if headers alone determine it, and otherwise "".
 // Those are the headers that the parameter idempotencyKeyFrom selects, or else Idempotency-Key.
@@ -22,7 +21,7 @@ func idempotencyKeyInHeaders(r *http.Request) string {
 	for selector := range queryValues(r, "idempotencyKeyFrom") {
 		part := selectedHeader(r, selector)
 		if part == "" {
-			return r.Header.Get(headerIdempotencyKey)
+			return keyHeaderValue(r)
 		}
 		if key != "" {
 			key += "\n" // A header cannot contain a line break, so different parts give different keys.
@@ -31,9 +30,17 @@ func idempotencyKeyInHeaders(r *http.Request) string {
 	}
 
 	if key == "" {
-		return r.Header.Get(headerIdempotencyKey)
+		return keyHeaderValue(r)
 	}
 	return key
+}
+
+// keyHeaderValue returns the value of Idempotency-Key or of another spelling of it, or "".
+func keyHeaderValue(r *http.Request) string {
+	if names := place.KeyHeaders(r.Header); len(names) > 0 {
+		return r.Header.Get(names[0])
+	}
+	return ""
 }
 
 // recordKeyOutsideBody returns the record key that the request has in its URL or headers, or "".
