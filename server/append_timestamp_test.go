@@ -1,33 +1,41 @@
 package server_test
 
 import (
-	"bytes"
 	"fmt"
 	"testing"
 
 	"github.com/oncelog/oncelog/server"
 )
 
-func TestTimestampInSecondsIsLoggedOnce(t *testing.T) {
+func TestTimestampInSecondsIsRefused(t *testing.T) {
 	t.Parallel()
-	const records = `"records":[{"value":1},{"value":2,"timestamp":%d}]`
+	const records = `"records":[{"value":1},{"value":2,"timestamp":%s}]`
 	for path, body := range map[string]string{
-		"/topics/t/partitions/0/batches": `{"pid":0,"epoch":0,"baseSeq":%d,` + records + `}`,
-		"/appends":                       `{"appends":[{"topic":"t","partition":0,"pid":0,"epoch":0,"baseSeq":%d,` + records + `}]}`,
-		"/transactions":                  `{"pid":0,"epoch":0,"appends":[{"topic":"t","partition":0,"baseSeq":%d,` + records + `}]}`,
+		"/topics/t/partitions/0/batches": `{"pid":%d,"epoch":0,"baseSeq":%d,` + records + `}`,
+		"/appends":                       `{"appends":[{"topic":"t","partition":0,"pid":%d,"epoch":0,"baseSeq":%d,` + records + `}]}`,
+		"/transactions":                  `{"pid":%d,"epoch":0,"appends":[{"topic":"t","partition":0,"baseSeq":%d,` + records + `}]}`,
 	} {
-		e := newEnv(t).withWideTopic()
-		for i, step := range []struct {
-			timestamp int64
-			warnings  int
-		}{{1_772_600_767_000, 0}, {0, 0}, {1000, 0}, {1_772_600_767, 1}, {1_772_600_768, 1}} {
-			e.doJSON("POST", path, fmt.Sprintf(body, 2*i, step.timestamp)).wantStatus(200)
-			if got := bytes.Count(e.logText(), []byte("looks like seconds")); got != step.warnings {
-				t.Errorf("%s: got %d warnings after the timestamp %d, want %d", path, got, step.timestamp, step.warnings)
-			}
+		e := newEnv(t).unchecked()
+		partition := e.createTopic("t")
+		pid := newPID(t, e.server)
+
+		for _, seconds := range []string{"1000000000", "1772600767", "9999999999"} {
+			e.doJSON("POST", path, fmt.Sprintf(body, pid, 0, seconds)).wantProblemDetail(invalid, "/records/1/timestamp: has ten digits")
+		}
+		expectEqual(t, 0, len(e.readRecords(partition).Records))
+
+		for i, timestamp := range []string{"1772600767000", "0", "999999999", "10000000000", `"1970-01-21T12:23:20.767Z"`} {
+			e.doJSON("POST", path, fmt.Sprintf(body, pid, 2*i, timestamp)).wantStatus(200)
 		}
 		e.get("/topics/t/records").wantBodyContains(`"timestamp":"1970-01-21T12:23:20.767Z"`)
 	}
+}
+
+func TestTimestampInSecondsNamesItsLine(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	lines := `{"value":1}` + "\n" + `{"value":2,"timestamp":1772600767}`
+	e.do("POST", e.createTopic("t")+"/batches", lines, contentTypeNDJSON).wantProblemDetail(invalid, "line 2, timestamp: has ten digits")
 }
 
 // Java omits the seconds of a time on the full minute.
