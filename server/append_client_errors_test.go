@@ -112,15 +112,36 @@ func TestRetryWithConsumedBodyLeavesTheKeyFree(t *testing.T) {
 	}
 	chunked.doJSON(http.MethodPost, records, `{"order":17}`, key).wantStatus(http.StatusOK)
 
-	// An empty body is stored if it has a length, or no key. Empty NDJSON is accepted, but holds no record.
+	// An empty body is stored if it has a length, or no key.
 	e.doJSON(http.MethodPost, records, "", "Idempotency-Key: with-length").wantStatus(http.StatusOK)
 	chunked.doJSON(http.MethodPost, records, "").wantStatus(http.StatusOK)
-	for _, lines := range []string{"", "17\n"} {
-		headers := []string{"Idempotency-Key: lines", "Content-Type: application/jsonl"}
-		chunked.do(http.MethodPost, records, lines, headers...).wantStatus(http.StatusOK)
+	if got := len(e.readRecords(partition).Records); got != 3 {
+		t.Errorf("the topic has %d records, want 3", got)
 	}
-	if got := len(e.readRecords(partition).Records); got != 4 {
-		t.Errorf("the topic has %d records, want 4", got)
+}
+
+// Empty NDJSON has no records, so a 200 would tell the sender that its lines are stored.
+func TestConsumedNDJSONIsRefused(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t, withWebhooks).unchecked()
+	partition := e.createTopic("t")
+	e.putTokenSource(`"idempotencyKeyFrom":"each:/id"`)
+	chunked := e.unchecked()
+	chunked.client.Transport = chunkedTransport{}
+
+	const records = "/topics/t/records"
+	for i, c := range []struct{ path, header string }{
+		{records, "Idempotency-Key: night-17"},
+		{records, "Accept: */*"},
+		{records + "?idempotencyKeyFrom=each:/id", "Accept: */*"},
+		{"/hooks/t", "X-Pass: sesame"},
+	} {
+		chunked.do(http.MethodPost, c.path, "", contentTypeNDJSON, c.header).wantProblemDetail(malformed, "already consumed")
+
+		// A log shipper's test of its URL has a length.
+		e.do(http.MethodPost, c.path, "", contentTypeNDJSON, c.header).wantStatus(http.StatusOK)
+		chunked.do(http.MethodPost, c.path, `{"id":`+decimal(int64(i))+`}`, contentTypeNDJSON, c.header).wantStatus(http.StatusOK)
+		expectEqual(t, i+1, len(e.readRecords(partition).Records))
 	}
 }
 
