@@ -43,7 +43,7 @@ func TestNullIsAbsent(t *testing.T) {
 	e.doJSON("POST", p+"/batches", `{"pid":null,"epoch":null,"baseSeq":null,"expectedOffset":null,"records":[
 		{"key":null,"keyBase64":null,"headers":null,"timestamp":null,"contentType":null,"valueText":null,"value":1},
 		{"valueText":"a","value":null,"valueBase64":null},
-		{"value":null,"valueText":null}]}`).wantStatus(200)
+		{"value":null,"valueText":null}]}`, "Idempotency-Key: a").wantStatus(200)
 
 	got := e.readRecords(p).Records
 	if len(got) != 3 {
@@ -104,4 +104,24 @@ func TestJSONBatchKeepsBytesAndMediaType(t *testing.T) {
 		wantBodyContains("half a surrogate pair")
 	e.doJSON("POST", p+"/batches", `{"records":[{"valueText":"a","contentType":"xml"}]}`).wantStatus(400).
 		wantBodyContains("/records/0/contentType")
+}
+
+// jq prints null for each number that a script takes from an error response.
+func TestBatchWithNullNumbersNeedsAKey(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	partition := e.createTopic("t")
+	nulls := batchWithRawIDs("null", "null", "null")
+
+	for _, body := range []string{nulls, `{"pid":null,"records":[{"value":1}]}`} {
+		e.doJSON("POST", partition+"/batches", body).wantProblemDetail("idempotence-required", "are null")
+	}
+	expectEqual(t, 0, len(e.readRecords(partition).Records))
+
+	// Some SDKs send null for each field that is not set.
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		e.doJSON("POST", partition+"/batches", nulls, name+": a").wantStatus(200)
+	}
+	e.doJSON("POST", partition+"/batches", `{"expectedOffset":null,"records":[{"value":1}]}`).wantStatus(200)
+	expectEqual(t, 2, len(e.readRecords(partition).Records))
 }

@@ -29,3 +29,31 @@ func TestUploadedBatchIsRefused(t *testing.T) {
 	e.do("POST", "/topics/t/records", body.String(), contentType).wantStatus(200)
 	expectEqual(t, 1, len(e.readRecords(partition).Records))
 }
+
+func TestBatchesRefusesFormsAndCompressedFilesByTheirType(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	partition := e.createTopic("t")
+	body := gzipped(t, oneRecordBatch)
+
+	for media, cause := range map[string]string{
+		"multipart/form-data":                  "multipart form",
+		"Multipart/Form-Data; boundary=x":      "multipart form",
+		"application/octet-stream; boundary=x": "multipart form",
+		"application/gzip":                     "Content-Encoding",
+		"application/x-gzip":                   "Content-Encoding",
+		"application/zstd":                     "Content-Encoding",
+		"application/json+gzip":                "Content-Encoding",
+		"application/zip":                      "compressed file",
+		"application/x-bzip2":                  "compressed file",
+	} {
+		e.do("POST", partition+"/batches", body, "Content-Type: "+media).wantProblemDetail("unsupported-media-type", cause)
+		e.do("POST", "/topics/t/records", body, "Content-Type: "+media).wantStatus(200)
+	}
+	expectEqual(t, 9, len(e.readRecords(partition).Records))
+
+	// curl -d declares a form whatever it sends, and the other types are formats of their own.
+	for _, media := range []string{"application/x-www-form-urlencoded", "multipart/mixed; boundary=x", "application/epub+zip"} {
+		e.do("POST", partition+"/batches", "a=1", "Content-Type: "+media).wantStatus(200)
+	}
+}

@@ -66,7 +66,7 @@ func FuzzAppends(f *testing.F) {
 			if len(item.BatchBase64) > 0 {
 				alone.Batch, err = codec.BinaryBatch(item.BatchBase64)
 			} else {
-				alone, err = codec.JSONBatch([]byte(`{"records":`+string(item.Records)+`}`), codec.NoIdentity)
+				alone, err = codec.JSONBatch([]byte(`{"records":`+string(item.Records)+`}`), codec.NoIdentity, nil)
 			}
 			if err != nil || !bytes.Equal(got.Batch.Bytes, alone.Batch.Bytes) || got.Batch.Digest != alone.Batch.Digest {
 				t.Fatalf("item %d = %+v, but alone it is %+v with the error %v", i, got.Batch, alone.Batch, err)

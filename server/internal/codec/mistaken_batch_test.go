@@ -30,7 +30,6 @@ var damagedBatches = map[string][]string{
 		"records=System.Object%5B%5D",
 		`records=[{"value":1}]`,
 		url.QueryEscape(intactBatch),
-		"--x\r\nContent-Disposition: form-data; name=\"baseSeq\"\r\n\r\n0\r\n--x--\r\n",
 	},
 	"quotes": {
 		`'{pid:0,epoch:0,baseSeq:0,records:[{value:a}]}'`,
@@ -178,9 +177,6 @@ func TestCompressedBodiesAreJudgedByTheirContents(t *testing.T) {
 				strings.Contains(err.Error(), "damaged") {
 				t.Errorf("%.40q in %s: got %v, want a refusal for the missing header", body, coding, err)
 			}
-			if err := rawBatchError(compress(t, coding, body), "application/"+coding); err != nil {
-				t.Errorf("%.40q as application/%s: got %v, want no error", body, coding, err)
-			}
 		}
 
 		for _, file := range []string{"", "a log file\n", `{"value":17}`, strings.Repeat(`{"id":1}`+"\n", 100_000)} {
@@ -266,7 +262,6 @@ func FuzzCheckNotBatch(f *testing.F) {
 
 	for _, rule := range mistakenBatchRules {
 		f.Add(rule.example)
-		f.Add(multipartForm(filePart(rule.example)))
 		f.Add(compress(f, "gzip", rule.example))
 		f.Add(compress(f, "zstd", rule.example))
 	}
