@@ -2,44 +2,48 @@ package server_test
 
 import (
 	"net/http"
-	"sync/atomic"
+	"net/http/httptest"
 	"testing"
-	"time"
-
-	"github.com/oncelog/oncelog/server"
-	"github.com/oncelog/oncelog/store/memory"
 )
 
-// Records that are sent by GET cause a finding. Python's HTTPHandler puts each line into the query of a GET, and
-// treats the 200 as success.
-func TestRecordsSentByGETAreNoticed(t *testing.T) {
+// After a 301 or 302, the client repeats its POST as a GET. A 200 would tell it that its record is stored.
+func TestRedirectedAppendIsRefused(t *testing.T) {
 	t.Parallel()
-	var skipped atomic.Int64
-	skipping := func(o *server.Options) {
-		o.Now = func() time.Time { return time.Now().Add(time.Duration(skipped.Load())) }
+	e := newEnv(t).unchecked()
+	partition := e.createTopic("t")
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, e.url+r.RequestURI, http.StatusMovedPermanently)
+	}))
+	defer proxy.Close()
+	redirected := e.unchecked()
+	redirected.url, redirected.client = proxy.URL, proxy.Client()
+
+	const records = "/topics/t/records"
+	for _, c := range []struct{ path, header string }{
+		{records, "Idempotency-Key: a"},
+		{records + "?key=anna", "X-Idempotency-Key: a"},
+		{records + "?idempotencyKeyFrom=digest", "Idempotency-Key: a"},
+		{records + "?idempotencyKeyFrom=header:x-id", "X-Id: a"},
+		{partition + "/batches", "Idempotency-Key: a"},
+		{partition + "/batches", "Producer-Seq: 0"},
+	} {
+		redirected.doJSON("POST", c.path, "1", c.header).wantProblemDetail("method-not-allowed", "after a redirect")
+		e.do("HEAD", c.path, "", c.header).wantStatus(200)
+		e.get(c.path).wantStatus(200)
 	}
+}
 
-	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
-		serveJSON(s, http.MethodPut, "/topics/logs", "")
-		send := func(times int, method, query string) {
-			for range times {
-				w := serveJSON(s, method, "/topics/logs/records?idempotencyKeyFrom=digest"+query, "")
-				if w.Code != http.StatusOK {
-					t.Fatalf("%s: status = %d, want 200: %s", method, w.Code, w.Body)
-				}
-			}
-		}
+// Python's HTTPHandler puts each line into the query of a GET.
+func TestRecordInTheQueryOfAGETIsRefused(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	e.createTopic("t")
+	const url = "/topics/t/records?idempotencyKeyFrom=digest"
 
-		send(10, http.MethodGet, "&missingKey=store") // These requests only test the URL.
-		send(10, http.MethodHead, "&msg=hello")
-		send(9, http.MethodGet, "&msg=hello")
-		skipped.Store(int64(61 * time.Minute))
-		send(9, http.MethodGet, "&msg=hello")
-		wantFindings(t, nextStatus(t, s), "ok")
+	e.get(url+"&name=shop&msg=paid").wantProblemDetail("method-not-allowed", "method to POST")
 
-		send(1, http.MethodGet, "&msg=hello")
-		wantFindings(t, nextStatus(t, s), "attention", `append-by-get 10 GET requests to topic "logs"`)
-		send(2, http.MethodGet, "&msg=hello")
-		wantFindings(t, nextStatus(t, s), "attention", `append-by-get 12 GET requests to topic "logs"`)
-	}, skipping)
+	// These requests only test the URL.
+	e.do("HEAD", url+"&msg=paid", "").wantStatus(200)
+	e.get(url + "&missingKey=store&key=anna&").wantStatus(200)
+	e.get(url+"&idempotencyKeyFrom=header:X-Sender", "X-Sender: shop").wantStatus(200)
 }

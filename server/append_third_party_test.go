@@ -81,7 +81,7 @@ func TestSenderTestsItsURL(t *testing.T) {
 	e.do("HEAD", keyFromBodyPath, "", basic).wantStatus(200)
 
 	for _, who := range []string{basic, l.root} {
-		read := e.get(keyFromBodyPath+"&challenge=1&from=earliest", who).wantStatus(200)
+		read := e.get(keyFromBodyPath, who).wantStatus(200)
 		got := decodeBody[openapi.TopicRecordList](read)
 		if len(got.Records) > 0 {
 			t.Errorf("a test of the URL returned %+v, want no records", got)

@@ -34,9 +34,7 @@ func TestMistakesOfSubjectsRaiseNoAlert(t *testing.T) {
 	e.do("PUT", "/producers/p", "", anna).wantProblem("forbidden")
 	e.do("POST", "/topics/t/records", "1", forgedJWT("anna")).wantProblem("unauthenticated")
 	e.do("POST", "/topics/t/records", "1", shopJWTFor("anna", -time.Second)).wantStatus(401)
-	for range 20 {
-		e.get("/topics/t/records?idempotencyKeyFrom=digest&message=1", anna).wantStatus(200)
-	}
+	e.get("/topics/t/records?idempotencyKeyFrom=digest&message=1", anna).wantProblem("method-not-allowed")
 
 	l.waitFor("the refusals are listed", func() bool {
 		return strings.Contains(string(l.get("/findings", l.root).body), "2 appends with a JWT were refused: 401")
