@@ -33,6 +33,9 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 	for _, condition := range conditions {
 		if name, text, ok := strings.Cut(condition, "="); !ok {
 			q.addError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
+		} else if operator := findUnsupportedOperator(name, text); operator != "" {
+			q.addError("where", "has the operator "+operator+", but only = exists, as in body:/type=invoice.*; "+
+				"if these characters belong to a name or a text, search with key or contains")
 		} else if len(text) > maxSearchTextBytes {
 			q.addError("where", tooLong)
 		} else if name == "body" {
@@ -55,6 +58,20 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 		f.Contains = search.New(contained)
 	}
 	return f
+}
+
+// findUnsupportedOperator returns the comparison operator, such as >=, around the first equals sign of a condition,
+// or "". Taken literally, body:/total>=100 would look for a field named "total>", and match nothing.
+func findUnsupportedOperator(beforeEquals, afterEquals string) string {
+	for _, sign := range []string{"!", "<", ">"} {
+		if strings.HasSuffix(beforeEquals, sign) {
+			return sign + "="
+		}
+	}
+	if strings.HasPrefix(afterEquals, "=") {
+		return "=="
+	}
+	return ""
 }
 
 // anyFilterParamName returns the name of one of the filter parameters in the query, for use in an error message.

@@ -108,12 +108,17 @@ func TestSearchRefusals(t *testing.T) {
 	longest := "secret" + strings.Repeat("x", 1018)
 	for _, path := range []string{p + "/records?", "/topics/t/records?", "/topics/t/export.csv?", "/topics/t/export.ndjson?"} {
 		e.get(path + "contains=" + longest + "&where=key=" + longest).wantStatus(200)
+		e.get(path + "where=body:/a>b=>c!=d==").wantStatus(200) // Only the first equals sign is an operator.
 		for query, cause := range map[string]string{
 			"contains=":                        "contains: must not be empty",
 			"contains=secret&contains=secret":  "contains: is given more than once",
 			"contains=x" + longest:             "contains: has a text of more than 1024 bytes",
 			"where=key=x" + longest:            "where: has a text of more than 1024 bytes",
 			"where=secret":                     "where: must be PLACE=TEXT",
+			"where=body:/secret>=100":          "where: has the operator >=",
+			"where=body:/secret+%3C%3D+100":    "where: has the operator <=",
+			"where=header:secret!=secret":      "where: has the operator !=",
+			"where=key==secret":                "where: has the operator ==",
 			"where=secret=secret":              "where: has a wrong place",
 			"where=body:secret=secret":         "where: has a wrong place",
 			"where=body=secret":                "where: has a wrong place",
