@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -234,7 +235,11 @@ func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 
 	unguarded := e.get(exportPath + "?escape=none").wantStatus(200).body
 	file := e.get(exportPath + "?escape=spreadsheet").wantStatus(200).body
+	byDefault := e.get(exportPath).wantStatus(200).body
 	for _, separator := range ",;\t" {
+		if hasFormula(byDefault, separator) {
+			t.Errorf("split at %q: got a formula by default, want none", separator)
+		}
 		if !hasFormula(unguarded, separator) {
 			t.Errorf("split at %q: got no formula with escape=none, want the test's data to have some", separator)
 		}
@@ -256,6 +261,64 @@ func TestNoSpreadsheetFindsAFormula(t *testing.T) {
 			t.Errorf("got %q as text and %q as JSON, want both to keep %q", rows[1+2*i][6], rows[2+2*i][6], text)
 		}
 	}
+
+	wantExactCSV(t, byDefault, texts)
+}
+
+// wantExactCSV checks that an export has two rows for each text. The first has it as its key, value and header, and the
+// second in a JSON array.
+func wantExactCSV(t *testing.T, file []byte, texts []string) {
+	t.Helper()
+	// Package csv drops the CR of a CRLF, even within quotes.
+	const carriageReturn = "<CR>"
+	protected := strings.NewReplacer("]\"\r\n", "]\"\n", "headers\r\n", "headers\n", "\r", carriageReturn).Replace(string(file))
+	rows, err := csv.NewReader(strings.NewReader(protected)).ReadAll()
+	if err != nil || len(rows) != 1+2*len(texts) {
+		t.Fatalf("got %d rows and error %v, want %d rows", len(rows), err, 1+2*len(texts))
+	}
+
+	decode := func(cell string, isBase64 bool) string {
+		if !isBase64 {
+			return strings.ReplaceAll(cell, carriageReturn, "\r")
+		}
+		data, err := base64.StdEncoding.DecodeString(cell)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(data)
+	}
+
+	for i, text := range texts {
+		row := rows[1+2*i]
+		var headers []openapi.Header
+		var array []string
+		if err := errors.Join(json.Unmarshal([]byte(row[8]), &headers), json.Unmarshal([]byte(rows[2+2*i][6]), &array)); err != nil {
+			t.Fatal(err)
+		}
+
+		got := []string{decode(row[3], false) + decode(row[4], true), decode(row[6], row[5] == "base64"), headers[0].Value, array[0]}
+		expectEqual(t, []string{text, text, text, text}, got)
+	}
+}
+
+// Only what could run as a formula changes its encoding, and nothing is cut off.
+func TestDefaultCSVEncodesOnlyFormulas(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	long := strings.Repeat("x", 40_000)
+	e.doJSON("POST", e.createTopic("t")+"/batches", `{"records":[`+
+		`{"key":"+15550100","valueText":"x;=4+4","contentType":"text/plain;=4+4"},`+
+		`{"key":"'anna","valueText":"a; b - c\nd","contentType":"text/plain; charset=utf-8"},`+
+		`{"value":{"a": "x; y", "b": -1}},`+
+		`{"value":{"a": "x;=4+4`+long+`"}}]}`).wantStatus(200)
+
+	want := csvHeader + strings.Join([]string{
+		`0,0,T,,"KzE1NTUwMTAw",base64,"eDs9NCs0","text/plain;'=4+4","[]"`,
+		`0,1,T,"'anna",,text,"a; b - c` + "\n" + `d","text/plain; charset=utf-8","[]"`,
+		`0,2,T,,,json,"{""a"": ""x; y"", ""b"": -1}",,"[]"`,
+		`0,3,T,,,json,"{""a"":""x\u003b=4+4` + long + `""}",,"[]"` + "\r\n",
+	}, "\r\n")
+	expectEqual(t, want, anyTime.ReplaceAllString(string(e.get(exportPath).wantStatus(200).body), "T"))
 }
 
 // The export ends before the first record that arrived at that time.

@@ -24,11 +24,12 @@ type Escape string
 
 // The modes of formula escaping in a CSV export.
 const (
-	// EscapeStarts, the default, puts an apostrophe before a cell that starts like a formula.
-	EscapeStarts Escape = ""
+	// EscapeDefault keeps keys and values exact. Where one could run as a formula, it uses another encoding: base64
+	// for text, and JSON's own escapes for JSON.
+	EscapeDefault Escape = ""
 	// EscapeNone does not escape formulas.
 	EscapeNone Escape = "none"
-	// EscapeSpreadsheet escapes formulas both at the start of a cell and inside it; see csv_spreadsheet.go.
+	// EscapeSpreadsheet keeps text readable, and puts an apostrophe before each formula; see csv_spreadsheet.go.
 	EscapeSpreadsheet Escape = "spreadsheet"
 )
 
@@ -74,7 +75,10 @@ func (w *Writer) BreakOff(cause store.Code) {
 // imports as NULL.
 func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	r := &w.rec
-	w.cell = cellLengthBudget{remaining: firstCellChars}
+	w.cell = cellLengthBudget{remaining: unlimitedCellChars}
+	if w.escape == EscapeSpreadsheet {
+		w.cell.remaining = firstCellChars
+	}
 
 	b := append(strconv.AppendInt(w.buf, int64(w.partition), 10), ',')
 	b = append(strconv.AppendInt(b, offset, 10), ',')
@@ -83,7 +87,7 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 	switch {
 	case r.Key == nil:
 		b = append(b, ',')
-	case r.KeyForm == batch.FormText && !hasNUL(r.Key):
+	case r.KeyForm == batch.FormText && !w.needsBase64(r.Key):
 		b = append(w.appendTextCell(b, r.Key), ',')
 	default:
 		b = w.appendBase64Cell(append(b, ','), r.Key)
@@ -94,7 +98,7 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 		b = append(b, ",none,"...)
 	case form == formatJSON:
 		b = w.endCell(w.appendJSONInCell(append(b, `,json,"`...), r.Value))
-	case form == formatText && !hasNUL(r.Value):
+	case form == formatText && !w.needsBase64(r.Value):
 		b = w.appendTextCell(append(b, ",text,"...), r.Value)
 	default:
 		b = w.appendBase64Cell(append(b, ",base64,"...), r.Value)
@@ -102,50 +106,47 @@ func (w *Writer) writeCSVRow(offset int64, appended time.Time) {
 
 	b = append(b, ',')
 	if r.ValueForm == batch.FormRaw && r.ContentType != "" {
-		b = w.appendTextCell(b, []byte(strings.ReplaceAll(r.ContentType, "\x00", "\ufffd")))
+		b = w.appendContentTypeCell(b, r.ContentType)
 	}
 	w.buf = append(w.appendHeadersCell(append(b, ',')), '\r', '\n')
 }
 
-// hasNUL reports whether text contains a NUL byte, which Postgres cannot store in a text column.
-func hasNUL(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
+// needsBase64 reports whether a key or value that is text must be exported in base64 all the same.
+func (w *Writer) needsBase64(text []byte) bool {
+	hasNUL := bytes.IndexByte(text, 0) >= 0 // which Postgres cannot store in a text column
+	return hasNUL || w.escape == EscapeDefault && hasFormula(text)
+}
 
-// formulaStartChars holds the characters that can start a spreadsheet formula, and the apostrophe that escapes
-// them.
-const formulaStartChars = "=+-@\t\r\n'"
-
+// appendTextCell appends a key or value for which needsBase64 is false.
 func (w *Writer) appendTextCell(b, text []byte) []byte {
-	b = append(b, '"')
-	if w.needsFormulaEscape(text) {
-		b = append(b, '\'')
-	}
 	if w.escape == EscapeSpreadsheet {
-		return w.endCell(w.appendWithFormulasEscaped(b, text))
+		return w.appendCellWithApostrophes(b, text)
 	}
-	return append(w.appendWithDoubledQuotes(b, text), '"')
+	return append(w.appendWithDoubledQuotes(append(b, '"'), text), '"')
 }
 
-// needsFormulaEscape reports whether a CSV cell with this text needs a leading apostrophe, which keeps a
-// spreadsheet from evaluating it as a formula.
-func (w *Writer) needsFormulaEscape(text []byte) bool {
-	if w.escape == EscapeSpreadsheet {
-		if _, formula := startsWithFormula(text); formula {
-			return true
-		}
+// appendContentTypeCell appends a media type. There is no base64 column for it, so one that could run as a formula
+// gets apostrophes by default too.
+func (w *Writer) appendContentTypeCell(b []byte, contentType string) []byte {
+	text := []byte(strings.ReplaceAll(contentType, "\x00", "\ufffd"))
+	if w.escape == EscapeDefault && hasFormula(text) {
+		return w.appendCellWithApostrophes(b, text)
 	}
-	return w.escape != EscapeNone && len(text) > 0 && strings.IndexByte(formulaStartChars, text[0]) >= 0
+	return w.appendTextCell(b, text)
 }
 
-// appendJSONInCell appends valid JSON to a CSV cell whose opening quote has already been written.
+// appendJSONInCell appends valid JSON to a CSV cell whose opening quote has already been written. The start of JSON
+// is harmless, because only a number can begin with a sign.
 func (w *Writer) appendJSONInCell(b, v []byte) []byte {
-	if w.escape == EscapeSpreadsheet {
+	if w.escape == EscapeSpreadsheet || w.escape == EscapeDefault && hasFormulaAfterSeparator(v) {
 		return w.appendSpreadsheetSafeJSON(b, v)
 	}
 	return w.appendWithDoubledQuotes(b, v)
 }
 
 func (w *Writer) appendBase64Cell(b, data []byte) []byte {
-	// The base64 digit with the value 62 is "+", the only one that can start a spreadsheet formula.
+	// The base64 digit with the value 62 is "+", the only one that can start a spreadsheet formula. The apostrophe
+	// loses nothing, because it is not a digit of base64. Text never needs it: no UTF-8 begins with such a byte.
 	const plus = 62
 	b = append(b, '"')
 	if w.escape != EscapeNone && len(data) > 0 && data[0]>>2 == plus {

@@ -3,6 +3,7 @@ package codec
 import (
 	"bytes"
 	"encoding/base64"
+	"math"
 	"strings"
 	"unicode"
 	"unicode/utf16"
@@ -11,7 +12,7 @@ import (
 	"github.com/oncelog/oncelog/server/internal/place"
 )
 
-// This file implements [EscapeSpreadsheet], the stricter protection against formula injection in CSV exports.
+// This file finds the spreadsheet formulas in a CSV export's cells, and implements [EscapeSpreadsheet].
 // In much of Europe, spreadsheets split lines at semicolons instead of commas, and some split at tabs. Our CSV
 // quotes then fall in the middle of a cell and have no effect, so a new cell, and thus a formula, can start
 // after any semicolon, tab or line break in a record.
@@ -34,6 +35,9 @@ const (
 	// reserved for the value, the content type and the headers.
 	firstCellChars   = 32000 - 3*minCellChars
 	truncationMarker = "… (cut off)"
+
+	// unlimitedCellChars is the budget of exports that truncate nothing. It leaves room for endCell to add to it.
+	unlimitedCellChars = math.MaxInt / 2
 )
 
 // A cellLengthBudget tracks how many more characters fit into the current CSV cell before it must be truncated for
@@ -83,6 +87,16 @@ func (w *Writer) endCell(b []byte) []byte {
 	return append(b, '"')
 }
 
+// appendCellWithApostrophes appends a CSV cell with an apostrophe before each formula, which keeps a spreadsheet from
+// evaluating it. Text that begins with an apostrophe gets another, because the spreadsheet may hide the first.
+func (w *Writer) appendCellWithApostrophes(b, text []byte) []byte {
+	b = append(b, '"')
+	if isUnsafeCellStart(text) || bytes.HasPrefix(text, []byte("'")) {
+		b = append(b, '\'')
+	}
+	return w.endCell(w.appendWithFormulasEscaped(b, text))
+}
+
 // appendWithFormulasEscaped appends as much of text as fits into the current CSV cell. Where a formula follows
 // a semicolon, tab or line break, it inserts an apostrophe so that a spreadsheet does not evaluate the formula.
 func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
@@ -106,6 +120,32 @@ func (w *Writer) appendWithFormulasEscaped(b, text []byte) []byte {
 			b = w.appendUpToCellLimit(w.appendUpToCellLimit(b, []byte("'")), part)
 		}
 	}
+}
+
+// hasFormula reports whether a spreadsheet could evaluate any part of a CSV cell with this text.
+func hasFormula(text []byte) bool { return isUnsafeCellStart(text) || hasFormulaAfterSeparator(text) }
+
+// isUnsafeCellStart reports whether text begins with a formula, or with a tab or line break. Some spreadsheets drop
+// those, and evaluate what follows.
+func isUnsafeCellStart(text []byte) bool {
+	_, formula := startsWithFormula(text)
+	return formula || len(text) > 0 && strings.IndexByte("\t\r\n", text[0]) >= 0
+}
+
+// hasFormulaAfterSeparator reports whether a formula follows one of the cellSeparators. An export calls it for every
+// record, and four searches for one byte are much faster than one search for any of four.
+func hasFormulaAfterSeparator(text []byte) bool {
+	for _, separator := range []byte(cellSeparators) {
+		rest := text
+		for at := bytes.IndexByte(rest, separator); at >= 0; at = bytes.IndexByte(rest, separator) {
+			padding, formula := startsWithFormula(rest[at+1:])
+			if formula {
+				return true
+			}
+			rest = rest[at+1+len(padding):] // or a long run of tabs would take quadratic time
+		}
+	}
+	return false
 }
 
 // startsWithFormula reports whether text starts with a formula character such as "=", ignoring leading quotes
