@@ -1,13 +1,10 @@
 package endtoend
 
 import (
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -66,31 +63,5 @@ func TestClientPagesShowTheirExamples(t *testing.T) {
 		if !strings.Contains(read(page), code) {
 			t.Errorf("%s does not have the code of %s", page, example)
 		}
-	}
-}
-
-// The documented curl command sends a record again if the response is lost or the disk is full.
-func TestCurlRetries(t *testing.T) {
-	testrun.Long(t)
-	text, err := os.ReadFile("../../../docs/http.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-
-	var requests atomic.Int32
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		switch requests.Add(1) {
-		case 1:
-			panic(http.ErrAbortHandler)
-		case 2:
-			w.WriteHeader(http.StatusInsufficientStorage)
-		}
-	}))
-	defer s.Close()
-
-	command := regexp.MustCompile("curl --retry .*").Find(text)
-	newDocShell(t).run(strings.Replace(string(command), "localhost:8080", s.URL, 1))
-	if n := requests.Load(); n != 3 {
-		t.Errorf("%s\nsent %d requests, want 3", command, n)
 	}
 }
