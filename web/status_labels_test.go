@@ -25,7 +25,7 @@ func TestChartSaysThatItCountsOnlyPushes(t *testing.T) {
 	}
 }
 
-// Only whole segments are deleted, so this partition can grow to a thousand times its limit.
+// Only whole segments are deleted, so a partition can be larger than its limit.
 func TestRetentionNamesTheSegmentsAboveItsLimit(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
@@ -34,7 +34,7 @@ func TestRetentionNamesTheSegmentsAboveItsLimit(t *testing.T) {
 	p.run(chromedp.Navigate(p.url + "/#/topics/t"))
 	p.waitFor(`document.querySelector("main").textContent.includes("per partition")`)
 
-	const want = "100 KiB per partition, plus up to two segments of 64.0 MiB"
+	const want = "100 KiB per partition, deleted in whole segments"
 	if got := eval[string](p, `document.querySelector("main").innerText`); !strings.Contains(got, want) {
 		t.Errorf("the page says %q, want %q", got, want)
 	}
