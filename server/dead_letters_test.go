@@ -153,14 +153,6 @@ func TestStoryShowsWhatTheCallerMaySee(t *testing.T) {
 	e.doJSON("POST", shopDeadLettersPath+"/dismiss", `{"all":true}`, anna).wantProblem("forbidden")
 	e.doJSON("POST", shopResendPath, `{"partition":0,"offset":0}`, anna).wantProblem("forbidden")
 	e.get("/topics/t/story?idempotencyKey=k", bert).wantProblem("unknown-key")
-	bertAsAdmin := e.token(t, "bert", "admin")
-	for path, want := range map[string]string{"story?idempotencyKey=k": "--owner NAME", "keys/k": "only that caller's keys"} {
-		got := e.get("/topics/t/"+path, bertAsAdmin)
-		got.wantProblem("unknown-key")
-		if detail := decodeBody[openapi.Problem](got).Detail; !strings.Contains(detail, `"bert"`) || !strings.Contains(detail, want) {
-			t.Errorf("%s for another caller's key says %q, want the caller's name and %q", path, detail, want)
-		}
-	}
 	e.get("/topics/t/story?idempotencyKey=k&owner=anna", bert).wantProblem("forbidden")
 
 	for _, c := range []struct {

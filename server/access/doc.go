@@ -14,7 +14,8 @@
 // restarts, even if the file is deleted.
 //
 // The name of a caller is its principal. Producer IDs belong to a principal, not to a token, so a new token
-// with the same name can keep using the same producer IDs.
+// with the same name can keep using the same producer IDs. Idempotency keys belong to the topic, unless the principal
+// has its own; see idempotency_keys.go.
 //
 // docs/internals/threats.md lists the threats and the tests that cover them.
 package access

@@ -32,7 +32,7 @@ const (
 
 // A transactionResult records what an atomic write with an idempotency key has stored.
 type transactionResult struct {
-	Key        string `json:",omitzero"` // a hash of the principal and the key; only in a consumer's group
+	Key        string `json:",omitzero"` // a hash of the key and its owner; only in a consumer's group
 	Shape      string // a hash of the write's offset commits, topic IDs and record counts
 	Payload    string // a hash of the content of all batches
 	AppendedAt int64  // the arrival time, in Unix milliseconds
@@ -40,9 +40,9 @@ type transactionResult struct {
 	Offsets    []int64
 }
 
-// hashIdempotencyKey returns a short string that identifies the principal and the idempotency key of u.
+// hashIdempotencyKey returns a short string that identifies the idempotency key of u and its owner.
 func hashIdempotencyKey(u *store.Unit) string {
-	return shortHash(fmt.Appendf(nil, "%q %q", u.Principal, u.Key.Text))
+	return shortHash(fmt.Appendf(nil, "%q %q", u.KeyOwner(), u.Key.Text))
 }
 
 // resultGroupOfKey returns the name of the group that holds only the result of u.
