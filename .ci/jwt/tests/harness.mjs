@@ -29,7 +29,10 @@ export const newFolder = () => mkdtempSync(resolve("test-"));
 export const freePorts = (count) => execFileSync("bash", [join(checkout, ".ci/free-ports"), String(count)], { encoding: "utf8" }).trim().split("\n");
 
 /** Runs a script without blocking, because it may call a provider in this process. Returns its output. */
-export const shell = async (cwd, script) => (await promisify(execFile)("bash", ["-ec", script], { cwd })).stdout.trim();
+export async function shell(cwd, script) {
+  const env = { ...process.env, ONCELOG_DATA: "oncelog-data" }; // tokens are created before the server starts
+  return (await promisify(execFile)("bash", ["-ec", script], { cwd, env })).stdout.trim();
+}
 
 /** Waits until the condition holds. An exception counts as "not yet". */
 export async function until(what, condition, seconds = 120) {

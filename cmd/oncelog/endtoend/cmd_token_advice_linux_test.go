@@ -12,31 +12,30 @@ import (
 	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
-func TestTokenCreateWarnsOfADefaultDirectoryWithoutAStore(t *testing.T) {
+func TestTokenCreateNeedsAStoreInTheDefaultDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	create := func(wantWarning bool, flags ...string) {
+	create := func(wantToken bool, flags ...string) {
 		t.Helper()
 		var stderr strings.Builder
 		cmd := exec.CommandContext(t.Context(), plainBinary(t), append([]string{"token", "create", "--scope", "admin"}, flags...)...)
 		cmd.Dir, cmd.Stderr = dir, &stderr
 
 		out, err := cmd.Output()
-		if _, isToken := access.TokenID(strings.TrimSpace(string(out))); err != nil || !isToken {
-			t.Fatalf("with %q, got %v and the output %q, want only a token", flags, err, out)
-		}
-		if strings.Contains(stderr.String(), "has no store") != wantWarning {
-			t.Errorf("with %q, the command says %q, want a warning: %t", flags, &stderr, wantWarning)
+		_, isToken := access.TokenID(strings.TrimSpace(string(out)))
+		if isToken != wantToken || (err == nil) != wantToken || strings.Contains(stderr.String(), "has no store") == wantToken {
+			t.Errorf("with %q, got %v, %q and %q, want a token: %t", flags, err, out, &stderr, wantToken)
 		}
 	}
 
-	create(true)
-	create(true) // the directory exists by now
-	create(false, "--data", "other")
-	create(false, "--access-file", "tokens.json")
+	create(false)
+	isMissing(t, filepath.Join(dir, "oncelog-data"))
+	create(true, "--data", "./oncelog-data")
+	create(false) // the directory exists by now
+	create(true, "--access-file", "tokens.json")
 
 	must(t, os.WriteFile(filepath.Join(dir, "oncelog-data", "oncelog.db"), nil, 0o600))
-	create(false)
+	create(true)
 }
 
 func TestInaccessibleTokenFileIsExplained(t *testing.T) {

@@ -21,19 +21,19 @@ type tokenLocation struct {
 
 	// inDataDir is the path, relative to the data directory, at which the restored directory needs the tokens. It is
 	// empty if they are outside any data directory. A file inside the old one is gone once the restored directory has
-	// taken that one's place, and the server would then start without access control.
+	// taken that one's place, and the server would then lack its tokens.
 	inDataDir string
 }
 
-// warnIfTokensAreMissing warns that a server on the new directory would run without access control.
+// warnIfTokensAreMissing reminds the user to give the new directory its tokens.
 func (c *RestoreCmd) warnIfTokensAreMissing(std *cli.Stdio, dir string) {
 	const advice = "before you start the new server, and give the file the same owner as the directory"
 
 	switch t := c.tokens; {
 	case t.inDataDir != "" && exists(filepath.Join(dir, t.inDataDir)):
 	case t.isMissing:
-		fmt.Fprintf(std.Err, "oncelog: ONCELOG_ACCESS_FILE names %s, which does not exist, so the server would start "+
-			"open to everybody: once the restored directory is in place, put the old server's tokens at that path, "+
+		fmt.Fprintf(std.Err, "oncelog: ONCELOG_ACCESS_FILE names %s, which does not exist, so the server would not "+
+			"start: once the restored directory is in place, put the old server's tokens at that path, "+
 			"with the same owner as the directory\n", t.accessFile)
 	case t.inDataDir == access.FileName:
 		fmt.Fprintf(std.Err, "oncelog: a backup has no access tokens: if the old server had tokens, "+
