@@ -31,10 +31,10 @@ func mountSingleFile(t *testing.T, path string) string {
 	return mounted
 }
 
-// A mount can hide the replacement of the token file or of a TLS file from the server.
+// A mount can hide the replacement of a TLS file from the server.
 func TestReplacedFileBehindAMountIsReported(t *testing.T) {
 	t.Parallel()
-	for _, mounted := range []string{"nothing", access.FileName, "cert.pem", "key.pem", "clients.pem"} {
+	for _, mounted := range []string{"nothing", "cert.pem", "key.pem", "clients.pem"} {
 		synctest.Test(t, func(t *testing.T) {
 			dir := t.TempDir()
 			onHost := func(name string) string { return filepath.Join(dir, name) }
@@ -47,7 +47,6 @@ func TestReplacedFileBehindAMountIsReported(t *testing.T) {
 
 			auth := &authEnv{file: access.File{Path: onHost(access.FileName)}}
 			auth.root = auth.token(t, "root", "admin")
-			auth.token(t, "leaked", "admin")
 			ca := certtest.NewCA(t, "ca")
 			pair := ca.Server()
 			writeTLSFiles := func() {
@@ -79,7 +78,6 @@ func TestReplacedFileBehindAMountIsReported(t *testing.T) {
 			p.wantOpen("")
 
 			writeTLSFiles()
-			auth.revoke(t, "leaked")
 			auth.reload(t)
 
 			p.request(201, "PUT /topics/t", "", auth.root)

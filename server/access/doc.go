@@ -11,7 +11,7 @@
 //
 // Without a grants file and without client certificates the server is anonymous: all requests share one
 // [Caller], which may do everything. Once a server has grants, it does not become anonymous again until it
-// restarts, even if the file is deleted.
+// restarts, even if the file is deleted. [Control.MarkStore] lets a later start find out that it had grants.
 //
 // The name of a caller is its principal. Producer IDs belong to a principal, not to a token, so a new token
 // with the same name can keep using the same producer IDs. Idempotency keys belong to the topic, unless the principal

@@ -7,7 +7,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 )
 
-// WatchReplacedFiles returns a Part that raises a finding while the server reads outdated copies of its token or TLS
+// WatchReplacedFiles returns a Part that raises a finding while the server reads outdated copies of its TLS
 // files. replaced returns the paths of those files.
 func WatchReplacedFiles(replaced func() []string) Part {
 	return Part{Findings: func(time.Time) []openapi.Finding {
@@ -20,7 +20,7 @@ func WatchReplacedFiles(replaced func() []string) Part {
 			Level: LevelAttention,
 			Code:  CodeFileReplaced,
 			Sentence: "The server still reads the old contents of " + strings.Join(paths, " and ") +
-				", so revoked tokens may still work, and new tokens or certificates are not loaded.",
+				", so new certificates are not loaded, and removed authorities are still trusted.",
 			Advice: "A mount of a single file does not follow when that file is replaced. " +
 				"Restart the container now to load the new file, and mount the file's folder from then on. " +
 				"In Kubernetes, do not use subPath.",
