@@ -69,8 +69,10 @@ func TestRecordKeysOfSeveralGrants(t *testing.T) {
 	}
 
 	wantKeys(t, e.authenticate(bearer(e.createToken(produceGrant("worker")))), "inbox.a", sampleKeys)
-	e.allowJWTs(withName("service", shopGrant("produce")))
-	wantKeys(t, withDevice(17), "inbox.a", sampleKeys)
+	service := withName("service", shopGrant("produce"))
+	service.JWT.Require = []string{"/device/id=17"}
+	e.allowJWTs(service)
+	wantKeys(t, withDevice("17"), "inbox.a", sampleKeys)
 }
 
 func TestRecordKeyBindsATokenThatLacksTheClaimOfAPrefix(t *testing.T) {
@@ -84,7 +86,7 @@ func TestRecordKeyBindsATokenThatLacksTheClaimOfAPrefix(t *testing.T) {
 	e.allowJWTs(withRecordKey("{sub}", shopGrant("produce", "both.")))
 	for _, uid := range []any{nil, "", []string{"anna"}} {
 		anna := e.authenticate(bearer(shopKey.Sign(jwttest.Claims("shop", "anna").With(jwttest.Fields{"uid": uid}))))
-		for topic, want := range map[string]string{"inbox.a": "", "own.anna.a": "user:anna", "both.a": "anna", "notes.a": sampleKeys} {
+		for topic, want := range map[string]string{"inbox.a": "", "own.anna.a": "user:anna", "both.a": "anna", "notes.a": sampleKeys, "notes.ben.a": "user:anna"} {
 			wantKeys(t, anna, topic, want)
 		}
 
@@ -95,12 +97,12 @@ func TestRecordKeyBindsATokenThatLacksTheClaimOfAPrefix(t *testing.T) {
 	}
 }
 
-func TestRecordKeyDoesNotBindTheTokensOfOtherGrants(t *testing.T) {
+func TestRecordKeyBindsTheSubjectsOfOtherGrants(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*testing.T, *access.Grant){
 		"another audience":   func(_ *testing.T, g *access.Grant) { g.JWT.Audience = "other" },
 		"an unmet condition": func(_ *testing.T, g *access.Grant) { g.JWT.Require = []string{"role=user"} },
-		"no prefix is left":  func(_ *testing.T, g *access.Grant) { g.TopicPrefixes = []string{"notes.{uid}."} },
+		"a missing claim":    func(_ *testing.T, g *access.Grant) { g.TopicPrefixes = []string{"{uid}."} },
 		"another signer": func(t *testing.T, g *access.Grant) {
 			t.Helper()
 			g.JWT.Keys = nil
@@ -111,12 +113,71 @@ func TestRecordKeyDoesNotBindTheTokensOfOtherGrants(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e, g := newEnv(t), withRecordKey("user:{uid}", shopGrant("produce", "inbox.", "notes.{uid}."))
+			e, g := newEnv(t), withRecordKey("user:{sub}", shopGrant("produce", "inbox."))
 			change(t, &g)
 			e.allowJWTs(g)
 			e.allowJWTs(shopGrant("produce"))
-			wantKeys(t, e.authenticate(bearer(shopToken("anna"))), "inbox.a", sampleKeys)
+			anna := e.authenticate(bearer(shopToken("anna")))
+			wantKeys(t, anna, "inbox.a", "user:anna")
+			wantKeys(t, anna, "other", sampleKeys)
 		})
+	}
+}
+
+func TestSubjectOfAnotherIssuerNeedsARecordKeyOfItsOwn(t *testing.T) {
+	t.Parallel()
+	e, users := newEnv(t), withRecordKey("user:{sub}", shopGrant("produce", "inbox."))
+	users.JWT.Issuer = "users"
+	e.allowJWTs(users)
+	e.allowJWTs(shopGrant("produce", "inbox."))
+	wantKeys(t, e.authenticate(bearer(shopToken("anna"))), "inbox.a", "")
+
+	e.allowJWTs(withRecordKey("{sub}", shopGrant("produce", "inbox.")))
+	wantKeys(t, e.authenticate(bearer(shopToken("anna"))), "inbox.a", "anna")
+}
+
+func TestRecordKeyOutlastsTheGrantThatIsReplaced(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	old, err := e.file.AllowJWTs(withRecordKey("user:{sub}", shopGrant("produce", "inbox.")), e.now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.allowJWTs(shopGrant("produce", "inbox."))
+	e.allowJWTs(shopGrant("produce", "notes."))
+	e.revoke(old.Name)
+
+	anna := e.authenticate(bearer(shopToken("anna")))
+	wantKeys(t, anna, "inbox.a", "user:anna")
+	wantKeys(t, anna, "notes.a", sampleKeys)
+}
+
+func TestServiceMustNotAcceptTheSubjectsOfARecordKey(t *testing.T) {
+	t.Parallel()
+	service := func(scope, prefix string, require ...string) access.Grant {
+		g := withName("service", shopGrant(scope, prefix))
+		g.JWT.Require = require
+		return g
+	}
+	strict := withRecordKey("user:{sub}", shopGrant("produce", "inbox.{a.b}.in."))
+
+	for name, c := range map[string]struct {
+		service   access.Grant
+		isRefused bool
+	}{
+		"the same JWTs":       {service("produce", "inbox."), true},
+		"every subject":       {service("admin", "inbox.red.", "sub=*"), true},
+		"a further condition": {service("produce", "inbox.", "role=import"), false},
+		"other topics":        {service("produce", "inbox.red.out."), false},
+		"only reading":        {service("consume", "inbox."), false},
+	} {
+		for _, order := range [][2]access.Grant{{strict, c.service}, {c.service, strict}} {
+			e := newEnv(t)
+			e.allowJWTs(order[0])
+			if _, err := e.file.AllowJWTs(order[1], e.now()); (err != nil) != c.isRefused {
+				t.Errorf("%s: the second grant gets %v, want a refusal: %t", name, err, c.isRefused)
+			}
+		}
 	}
 }
 

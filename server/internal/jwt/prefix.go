@@ -39,24 +39,57 @@ func ExamplePrefix(template string) (string, error) {
 
 func claimInPlaceholder(found string) string { return found[len("{") : len(found)-len("}.")] }
 
-// fillPrefixes replaces each {CLAIM} in topic prefixes. If the token lacks one, missing is its name, and the
-// prefixes that need it are left out.
+// fillPrefixes replaces each {CLAIM} in topic prefixes. If the token lacks one, missing is its name.
 func fillPrefixes(templates []string, c claims) (prefixes []string, missing string) {
 	for _, template := range templates {
-		isComplete := true
-		prefix := placeholder.ReplaceAllStringFunc(template, func(found string) string {
+		prefixes = append(prefixes, placeholder.ReplaceAllStringFunc(template, func(found string) string {
 			name := claimInPlaceholder(found)
 			value := c.text(name)
 			if value == "" {
-				missing, isComplete = name, false
+				missing = name
 			}
 			return valueInPrefix(template, value) + "."
-		})
-		if isComplete {
-			prefixes = append(prefixes, prefix)
+		}))
+	}
+
+	if missing != "" {
+		return nil, missing
+	}
+	return prefixes, ""
+}
+
+// mayCover reports whether a topic's name begins with a prefix, for some value of each {CLAIM} in it.
+func mayCover(template, topic string) bool {
+	for {
+		text, rest, hasClaim := strings.Cut(template, "{")
+		after, ok := strings.CutPrefix(topic, text)
+		if !ok || !hasClaim {
+			return ok
+		}
+
+		_, template, _ = strings.Cut(rest, "}.")
+		if _, topic, ok = strings.Cut(after, "."); !ok {
+			return false
 		}
 	}
-	return prefixes, missing
+}
+
+// MayShareTopics reports whether some topic's name can begin with both prefixes, for some value of each {CLAIM}.
+func MayShareTopics(a, b string) bool {
+	// The name of a claim can contain dots, and that of a topic cannot contain a star.
+	a, b = placeholder.ReplaceAllString(a, "*."), placeholder.ReplaceAllString(b, "*.")
+	for a != "" && b != "" {
+		switch {
+		case a[0] == '*' || b[0] == '*':
+			_, a, _ = strings.Cut(a, ".")
+			_, b, _ = strings.Cut(b, ".")
+		case a[0] == b[0]:
+			a, b = a[1:], b[1:]
+		default:
+			return false
+		}
+	}
+	return true
 }
 
 // valueInPrefix returns how a claim's value is written in a topic's name. Different values never give the same text.

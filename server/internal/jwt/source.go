@@ -79,13 +79,6 @@ func startSource(fetch fetchFunc, log *slog.Logger) *Source {
 	return s
 }
 
-// mayHaveSigned reports whether a token could be from the source's issuer, without waiting for a fetch. Fetched keys
-// cannot rule that out, because they may be unavailable or out of date.
-func (s *Source) mayHaveSigned(t *token) bool {
-	isFetched := s.wake != nil
-	return isFetched || s.currentKeys().signerOf(t) != nil
-}
-
 // Stop ends the fetches of a source from [StartSource].
 func (s *Source) Stop() { s.stop() }
 

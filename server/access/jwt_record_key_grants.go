@@ -1,0 +1,81 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/oncelog/oncelog/server/internal/jwt"
+)
+
+// keepRecordKeyRules keeps a new grant from lifting the [JWT.RecordKey] of another, in the two ways that
+// [Caller.MayUseRecordKeys] cannot prevent: by outlasting it, and by turning its subjects into a service.
+func (g *Grant) keepRecordKeyRules(grants []Grant, now time.Time) error {
+	if !g.letsJWTsProduce() {
+		return nil
+	}
+
+	var templates []string
+	for i := range grants {
+		other := &grants[i]
+		if !other.letsJWTsProduce() || other.isExpired(now) || other.JWT.Issuer != g.JWT.Issuer {
+			continue
+		}
+
+		switch {
+		case g.turnsSubjectsIntoService(other):
+			return fmt.Errorf("this grant would let the subjects of the grant %s write under any key, despite its "+
+				"--record-key; leave out --name, or add a --require that only your service meets", other.ID)
+		case other.turnsSubjectsIntoService(g):
+			return fmt.Errorf("the grant %s lets the same JWTs write under any key, so --record-key would have no "+
+				"effect; first replace it with a grant that has a --require that only your service meets", other.ID)
+		case other.JWT.RecordKey != "" && other.coversAllTopicsOf(g):
+			templates = append(templates, other.JWT.RecordKey)
+		}
+	}
+
+	// The grant probably replaces the other, whose rule would end with it.
+	if templates = slices.Compact(templates); g.isForSubjects() && g.JWT.RecordKey == "" && len(templates) == 1 {
+		g.JWT = new(*g.JWT)
+		g.JWT.RecordKey = templates[0]
+	}
+	return nil
+}
+
+func (g *Grant) letsJWTsProduce() bool {
+	scopes, _ := ParseScopes(g.Scopes) // they have been validated
+	return g.JWT != nil && scopes&Produce != 0
+}
+
+// turnsSubjectsIntoService reports whether g has a name, and lets all subjects of strict, a grant of the same issuer,
+// write to one of the topics for which that prescribes a record key. Other signing keys do not set a service apart,
+// because they may be the subjects' next ones.
+func (g *Grant) turnsSubjectsIntoService(strict *Grant) bool {
+	isFurtherCondition := func(c string) bool { return c != "sub=*" && !slices.Contains(strict.JWT.Require, c) }
+	acceptsSubjects := g.JWT.Audience == strict.JWT.Audience && !slices.ContainsFunc(g.JWT.Require, isFurtherCondition)
+	if g.isForSubjects() || strict.JWT.RecordKey == "" || !acceptsSubjects {
+		return false
+	}
+
+	return slices.ContainsFunc(g.prefixesOrAll(), func(a string) bool {
+		return slices.ContainsFunc(strict.prefixesOrAll(), func(b string) bool { return jwt.MayShareTopics(a, b) })
+	})
+}
+
+func (g *Grant) coversAllTopicsOf(other *Grant) bool {
+	for _, prefix := range other.prefixesOrAll() {
+		if !slices.ContainsFunc(g.prefixesOrAll(), func(own string) bool { return strings.HasPrefix(prefix, own) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// prefixesOrAll returns a grant's topic prefixes, or the empty prefix if it applies to all topics.
+func (g *Grant) prefixesOrAll() []string {
+	if len(g.TopicPrefixes) == 0 {
+		return []string{""}
+	}
+	return g.TopicPrefixes
+}
