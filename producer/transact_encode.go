@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"strconv"
+	"time"
 
 	"github.com/go-json-experiment/json"
 
@@ -18,7 +19,8 @@ func toAppendRecord(r *batch.Record) openapi.AppendRecord {
 		out.Headers = append(out.Headers, openapi.Header(h))
 	}
 	if r.Timestamp != batch.NoTimestamp {
-		out.Timestamp = strconv.AppendInt(nil, r.Timestamp, 10)
+		// The server refuses a number of ten digits as seconds, but text can name any time.
+		out.Timestamp = strconv.AppendQuote(nil, time.UnixMilli(r.Timestamp).UTC().Format(timestampLayout))
 	}
 	if r.ContentType != "" {
 		// A record that was read from a topic can have a malformed media type. The server would reject the

@@ -102,13 +102,6 @@ groups:
           summary: "{{ $labels.instance }}: appends were refused with {{ $labels.code }}."
           description: The status page names the topic and says what to do. A webhook sender or log shipper might not retry, so resend the refused events after you fix the cause. If you replace a token, keep its --name, or retries are stored again.
 
-      - alert: OncelogAppendByGET
-        expr: oncelog_findings_open{code="append-by-get"} > 0
-        labels: {severity: ticket}
-        annotations:
-          summary: "{{ $labels.instance }}: a sender seems to send its records with GET. It gets 200, but nothing is stored."
-          description: The status page names the topic. Configure the sender to use POST.
-
       - alert: OncelogWebhooksRefused
         # The metric does not count requests from scanners. A server that is not ready has alerts of its own.
         expr: >-

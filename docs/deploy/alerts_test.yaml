@@ -386,7 +386,6 @@ tests:
       - {series: 'oncelog_findings_open{instance="a",code="clock-ahead"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="token-expiry"}', values: '0 1x4 0x24'}
       - {series: 'oncelog_findings_open{instance="a",code="consumer-stuck"}', values: '0 1x4 0x24'}
-      - {series: 'oncelog_findings_open{instance="a",code="append-by-get"}', values: '0 1x4 0x24'}
     promql_expr_test:
       - eval_time: 3m
         expr: *firing
@@ -399,7 +398,6 @@ tests:
           - {labels: '{alertname="OncelogClockAhead"}', value: 1}
           - {labels: '{alertname="OncelogTokenExpires"}', value: 1}
           - {labels: '{alertname="OncelogConsumerStuck"}', value: 1}
-          - {labels: '{alertname="OncelogAppendByGET"}', value: 1}
       - {eval_time: 10m, expr: *firing, exp_samples: []}
 
   - name: a push stays blocked on a, recovers on b, and gives up on a record on c

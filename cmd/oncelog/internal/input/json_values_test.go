@@ -158,20 +158,15 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 	}
 }
 
-func TestProduceWarnsOnceOfTimestampsInSeconds(t *testing.T) {
+func TestProduceRefusesATimestampInSeconds(t *testing.T) {
 	t.Parallel()
-	const input = `{"value":1}
-{"value":2,"timestamp":1772600767000}
-{"value":3,"timestamp":"2026-03-04T05:06Z"}
-{"value":4,"timestamp":1772600767}
-{"value":5,"timestamp":1772600768}
+	const input = `{"value":1,"timestamp":1772600767000}
+{"value":2,"timestamp":"1970-01-21T12:23:20.767Z"}
+{"value":3,"timestamp":1772600767}
 `
-	got, warnings, err := readInput(t, Options{Format: WholeRecords}, strings.NewReader(input), 100)
-	if err != nil || len(got) != 5 {
-		t.Errorf("got %d records, %v; want 5", len(got), err)
-	}
-	if !strings.HasPrefix(warnings, "line 4 has the timestamp 1772600767") || strings.Count(warnings, "\n") != 1 {
-		t.Errorf("got the warnings %q, want one about line 4", warnings)
+	_, _, err := readInput(t, Options{Format: WholeRecords}, strings.NewReader(input), 100)
+	if err == nil || !strings.HasPrefix(err.Error(), "line 3 ") || !strings.Contains(err.Error(), "in seconds") {
+		t.Errorf("got %v, want a refusal of the seconds in line 3", err)
 	}
 }
 

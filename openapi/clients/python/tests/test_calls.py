@@ -82,6 +82,11 @@ class WriteTest(Case):
         self.log.append(topic, "like a datetime", timestamp=mock.Mock(timestamp=lambda: 1767225600))
         self.assertEqual(self.values(topic), ["none", "like a datetime"])
 
+    def test_time_in_early_1970(self):
+        topic = self.topic()
+        self.log.append(topic, 1, timestamp=mock.Mock(timestamp=lambda: 1772600.067))
+        self.assertEqual([record.timestamp.timestamp() for record in self.log.read_topic(topic)], [1772600.067])
+
     def test_append_once(self):
         topic = self.topic(partitions=3)
         first = self.faulty("lost answer", "pass").append(topic, {"n": 1}, idempotency_key="a")

@@ -139,8 +139,9 @@ test("a timestamp may be a Date of any realm, but not a number", async () => {
     await assert.rejects(log.append(name, "refused", { timestamp }), refusal);
   }
 
-  for (const code of ["new Date(1e12)", "null"]) await log.append(name, code, { timestamp: runInNewContext(code) });
-  assert.deepEqual(await values(name), ["new Date(1e12)", "null"]);
+  const codes = ["new Date(1e12)", "new Date(1e9)", "null"]; // As a number, the second would be refused as seconds.
+  for (const code of codes) await log.append(name, code, { timestamp: runInNewContext(code) });
+  assert.deepEqual(await values(name), codes);
 });
 
 test("a path is never taken for a host", async (t) => {
