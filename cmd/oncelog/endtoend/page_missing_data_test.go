@@ -60,7 +60,7 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	}
 
 	p.visit("#/topics/payments?q=a-key", "payments – oncelog")
-	p.waitForMainText("no such idempotency key under your token's name")
+	p.waitForMainText("no such idempotency key among those that your token can search")
 	p.search("")
 	p.waitForText(".record-mark", "dead letter")
 

@@ -81,8 +81,8 @@ async function positionOf(topic, name, signal) {
  */
 function unknownNote(topic) {
   return h("p", { class: "muted small unknown-key" }, token() === "" ? "The server remembers no such event id or idempotency key." : [
-    "The server remembers no such event id, and no such idempotency key under your token's name. To look up the key of another sender, an admin can run ",
-    h("code", null, withURL(commandLine("story", "--idempotency-key KEY --owner NAME", topic))), ".",
+    "The server remembers no such event id, and no such idempotency key among those that your token can search. To search the senders that have their own keys, an admin can run ",
+    h("code", null, withURL(commandLine("story", "--idempotency-key KEY", topic))), ".",
   ]);
 }
 

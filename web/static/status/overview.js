@@ -26,7 +26,7 @@ export const words = {
 export const headlines = {
   "hook-refused": "Webhooks were refused.", "push-blocked": "A push is blocked.",
   "push-trimmed": "A push has missed records.", "secret-key": "The secret key does not match.",
-  "file-replaced": "The server is reading outdated tokens or certificates.",
+  "file-replaced": "The server is reading outdated certificates.",
   "dead-letters": "Dead letters are waiting.", "consumer-stuck": "A consumer is stuck.",
   "hook-id-reused": "An event id was reused.", "hook-outage": "Webhooks may have been missed.",
   restored: "The store was restored from a backup.",
