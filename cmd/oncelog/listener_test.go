@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
 )
@@ -38,10 +39,16 @@ func compareFileWithReadyz(t *testing.T) {
 	open := func(context.Context, *server.Server) (store.Engine, error) {
 		return memory.Open(memory.Options{}), nil
 	}
+	control, err := access.New(access.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer control.Close()
+
 	ended := make(chan error)
 	go func() {
 		command := &serveCmd{DrainTimeout: time.Minute}
-		ended <- command.serve(ctx, slog.New(slog.DiscardHandler), handler, open, l, nil, nil)
+		ended <- command.serve(ctx, slog.New(slog.DiscardHandler), handler, open, l, nil, nil, control)
 	}()
 	defer func() {
 		stop()

@@ -123,7 +123,7 @@ groups:
         expr: oncelog_findings_open{code="file-replaced"} > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }}: the server reads an outdated token or TLS file, so a revoked token may still work."
+          summary: "{{ $labels.instance }}: the server reads an outdated TLS file, so it misses new certificates."
           description: The status page names the file. It is mounted as a single file, and was replaced outside the container. Restart the container, and mount the file's folder instead.
 
       - alert: OncelogPartitionLimit
