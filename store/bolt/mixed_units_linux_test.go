@@ -184,7 +184,7 @@ func (c *mixedClient) key(topic string) string {
 }
 
 func (c *mixedClient) newKey(topic string) *store.Key {
-	return &store.Key{Text: c.key(topic), AnyPayload: c.oneIn(4), AtLeast: oneOf(c, 0, 0, time.Hour)}
+	return &store.Key{Text: c.key(topic), AnyPayload: c.oneIn(4), AtLeast: oneOf(c, 0, 0, time.Hour), NoRenewal: c.oneIn(8)}
 }
 
 func (c *mixedClient) appendWithKey() {
