@@ -30,3 +30,24 @@ func TestRetentionOfZeroIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestRetentionBelowASegmentGetsNoWarning(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+
+	said := g.startCommand("topic", "create", "t", "--retention", "1h", "--retention-bytes", "4MiB").wait(exitOK)
+
+	if said != "" {
+		t.Errorf("topic create printed %q, want nothing", said)
+	}
+}
+
+func TestKafkaRetentionBelowASegmentIsWarnedOf(t *testing.T) {
+	t.Parallel()
+	k := testCluster(t)
+	g := k.startGateway()
+	k.createTopics(g, 1, "short-retention")
+
+	g.wantOutputContains(exitOK, "topic update short-retention --retention 1h", "--segment-age")
+	g.wantOutputContains(exitOK, "topic update short-retention --retention-bytes 4MiB", "--segment-bytes")
+}

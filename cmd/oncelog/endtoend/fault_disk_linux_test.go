@@ -2,8 +2,7 @@ package endtoend
 
 import (
 	"net/http"
-	"slices"
-	"strings"
+	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
@@ -136,18 +135,19 @@ func TestFsyncFailsPermanently(t *testing.T) {
 	p.wantAllStored(t, 0)
 }
 
-// The server warns if its data directory is on FUSE, where file locks may not work.
-func TestWarningAboutUnreliableLocks(t *testing.T) {
+// The file system does not pass locks on to the directory below it, like a bind mount of Docker Desktop.
+func TestSecondServerIsRefusedWhereLocksFail(t *testing.T) {
 	t.Parallel()
-	onFUSE, _ := newServerOnFaultyDisk(t) // Its data directory does not exist before the server starts.
-	local := newServerProcess(t)
-	for server, want := range map[*serverProcess]bool{onFUSE: true, local: false} {
-		server.stop()
-		warned := slices.ContainsFunc(server.logs.lines, func(line string) bool {
-			return strings.Contains(line, `"WARN"`) && strings.Contains(line, "file locks may not work")
-		})
-		if warned != want {
-			t.Errorf("%s: warned: %t, want %t", server.data, warned, want)
-		}
+	g, fs := newServerOnFaultyDisk(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.appendTexts("t", "kept")
+
+	below := filepath.Join(fs.Below, "data")
+	wantExit(t, exitFailure, "lease file", "serve", "--data", below, "--listen", "127.0.0.1:0")
+	wantExit(t, exitInUse, "lease file", "compact", below)
+
+	g.restart(true)
+	if got := g.oncelog("consume", "t"); got != "kept\n" {
+		t.Errorf("after a crash, the topic has %q, want its record", got)
 	}
 }

@@ -52,7 +52,7 @@ type directoryLease struct {
 // A process that is paused for several seconds can lose its lease. onLost is then called, and must stop all writes at
 // once, even those of a clean shutdown.
 func LeaseDirectory(ctx context.Context, dir string, onLost func(error)) (release func(), err error) {
-	return leaseDirectory(ctx, dir, nonLocalFileSystemName(nearestExistingPath(dir)) != "", onLost)
+	return leaseDirectory(ctx, dir, isOnUnreliableFileSystem(dir), onLost)
 }
 
 func leaseDirectory(ctx context.Context, dir string, hasUnreliableLocks bool, onLost func(error)) (func(), error) {

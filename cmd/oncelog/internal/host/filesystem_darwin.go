@@ -6,16 +6,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nonLocalFileSystemName returns the name of the network or user-space file system that holds path. It returns
-// "" if the file system is local or cannot be determined.
-func nonLocalFileSystemName(path string) string {
+// isNonLocal reports whether path is known to be on a network or user-space file system.
+func isNonLocal(path string) bool {
 	var st unix.Statfs_t
 	if unix.Statfs(path, &st) != nil {
-		return ""
+		return false
 	}
+
 	name := strings.ToLower(unix.ByteSliceToString(st.Fstypename[:]))
-	if st.Flags&unix.MNT_LOCAL == 0 || strings.Contains(name, "fuse") || strings.Contains(name, "virtiofs") {
-		return name
-	}
-	return ""
+	return st.Flags&unix.MNT_LOCAL == 0 || strings.Contains(name, "fuse") || strings.Contains(name, "virtiofs")
 }

@@ -2,6 +2,5 @@
 
 package host
 
-// nonLocalFileSystemName always returns "", because detection of network file systems is not implemented on
-// this platform.
-func nonLocalFileSystemName(string) string { return "" }
+// isNonLocal always returns false, because detection of network file systems is not implemented on this platform.
+func isNonLocal(string) bool { return false }

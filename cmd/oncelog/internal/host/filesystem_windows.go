@@ -6,16 +6,13 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-// nonLocalFileSystemName returns "network drive" if path is on one. It returns "" if the drive is local or its
-// type cannot be determined.
-func nonLocalFileSystemName(path string) string {
+// isNonLocal reports whether path is known to be on a network drive.
+func isNonLocal(path string) bool {
 	path, err := filepath.Abs(path)
 	if err != nil {
-		return ""
+		return false
 	}
+
 	root, err := windows.UTF16PtrFromString(filepath.VolumeName(path) + `\`)
-	if err == nil && windows.GetDriveType(root) == windows.DRIVE_REMOTE {
-		return "network drive"
-	}
-	return ""
+	return err == nil && windows.GetDriveType(root) == windows.DRIVE_REMOTE
 }
