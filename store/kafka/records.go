@@ -138,8 +138,8 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 	return batch.FormRaw
 }
 
-// sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores
-// deleted records, and the headers that this package adds.
+// sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores deleted
+// records, and whether a value was sent as JSON, text or bytes.
 func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 	whole, err := batch.Parse(b.Bytes)
 	var r batch.Reader
@@ -147,40 +147,57 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		return false
 	}
 
-	userHeaders := func(h []batch.Header) []batch.Header {
-		return slices.DeleteFunc(h, func(h batch.Header) bool {
-			return h.Name == headerTimestamp || h.Name == headerContentType
-		})
-	}
-	var mine, theirs batch.Record
+	// Some record headers may change between retries. The server then leaves the headers out of the batch's hash
+	// (b.Digest), and this comparison ignores them too.
+	headersMayChange := whole.Digest != b.Digest
+
+	var mine batch.Record
 	for ; len(stored) > 0; offset++ {
 		if ok, err := r.Next(&mine); !ok || err != nil {
 			return err == nil
 		}
-		// Compaction has deleted the stored record at this offset, so there is nothing to compare with.
+		// The stored record at this offset has been deleted, so there is nothing to compare with.
 		if stored[0].Offset != offset {
 			continue
 		}
-		fromKafkaRecord(&theirs, stored[0], time.Time{})
+		if !sameRecord(&mine, stored[0], headersMayChange) {
+			return false
+		}
 		stored = stored[1:]
-
-		if !sameBytes(mine.Key, theirs.Key) {
-			return false
-		}
-		bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
-		sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value)
-		sameTime := mine.Timestamp == batch.NoTimestamp || mine.Timestamp == theirs.Timestamp
-		if !sameValue || !sameTime {
-			return false
-		}
-
-		// Some record headers may change between retries. The server then leaves the headers out of the
-		// batch's hash (b.Digest), and this comparison ignores them too.
-		if whole.Digest == b.Digest && !slices.Equal(userHeaders(mine.Headers), userHeaders(theirs.Headers)) {
-			return false
-		}
 	}
 	return true
+}
+
+func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange bool) bool {
+	var theirs batch.Record
+	fromKafkaRecord(&theirs, stored, time.Time{})
+	bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
+	sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value)
+	if !sameValue || !sameBytes(mine.Key, theirs.Key) {
+		return false
+	}
+
+	// Compare the headers in Kafka's format, in which they include the record's timestamp.
+	var encoded kmsg.Record
+	toKafkaRecord(&encoded, mine)
+	var storedHeaders []kmsg.Header
+	for _, h := range stored.Headers {
+		storedHeaders = append(storedHeaders, kmsg.Header(h))
+	}
+
+	return slices.EqualFunc(
+		headersToCompare(encoded.Headers, headersMayChange),
+		headersToCompare(storedHeaders, headersMayChange),
+		func(a, b kmsg.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
+}
+
+// headersToCompare removes the headers in which a retry may differ. One is always oncelog's own content-type, which
+// comes first.
+func headersToCompare(headers []kmsg.Header, onlyTimestamp bool) []kmsg.Header {
+	if len(headers) > 0 && headers[0].Key == headerContentType {
+		headers = headers[1:]
+	}
+	return slices.DeleteFunc(headers, func(h kmsg.Header) bool { return onlyTimestamp && h.Key != headerTimestamp })
 }
 
 // sameBytes reports whether two byte slices are equal, treating nil and empty as different.

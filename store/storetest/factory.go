@@ -46,8 +46,8 @@ type Traits struct {
 	// Records means that reads return individual records instead of the original batches, so batch boundaries,
 	// sizes and checksums cannot be compared.
 	Records bool
-	// Ranges means that the engine tracks sequence ranges but not batch boundaries. A retry that covers part of
-	// a stored batch, or several batches, is then reported as a duplicate instead of a sequence overlap.
+	// Ranges means that the engine tracks sequence ranges but not batch boundaries. A batch whose sequences are all
+	// stored is a duplicate if it has the same records, however old it is.
 	Ranges bool
 	// Gaps means that a transaction uses up offsets that hold no record, as Kafka's transaction markers do.
 	Gaps bool

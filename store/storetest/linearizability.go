@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -33,6 +34,7 @@ type partitionModel struct {
 	log       string // all record values, each followed by a space
 	next      int64
 	producers [linearizabilityProducers]sequence.State
+	sent      [linearizabilityProducers]string // like log, for each producer's current epoch
 	keys      [linearizabilityKeys]idempotencyKeyEntry
 	committed int64 // the consumer's committed offset
 	ranges    bool  // whether a retry with different batch boundaries counts as a duplicate; see Traits.Ranges
@@ -123,6 +125,10 @@ func (s partitionModel) applyOperation(in clientRequest) (engineResponse, partit
 		s.keys[in.index] = idempotencyKeyEntry{payload, s.next}
 	} else {
 		s.producers[in.index] = s.producers[in.index].Apply(in.attempt, s.next, 0)
+		if in.attempt.BaseSeq == 0 {
+			s.sent[in.index] = ""
+		}
+		s.sent[in.index] += strings.Join(in.values, " ") + " "
 	}
 	s.log += strings.Join(in.values, " ") + " "
 	s.next += int64(len(in.values))
@@ -137,6 +143,12 @@ func (s partitionModel) checkSequence(in clientRequest) (engineResponse, bool) {
 	v := sequence.Check(&state, in.attempt)
 	if s.ranges && v.Kind == sequence.Overlap && in.attempt.LastSeq() < state.NextSeq() {
 		v.Kind = sequence.Forgotten
+	}
+	if s.ranges && v.Kind == sequence.Forgotten {
+		stored := strings.Fields(s.sent[in.index])[in.attempt.BaseSeq : in.attempt.LastSeq()+1]
+		if !slices.Equal(stored, in.values) {
+			v.Kind = sequence.Reused
+		}
 	}
 
 	switch v.Kind {
