@@ -15,51 +15,71 @@ import (
 const (
 	// keyCountShareInterval is how often a gateway writes its counts of idempotency keys to the settings topic.
 	keyCountShareInterval = time.Minute
-	// maxDeletedKeyCounts limits how many expired counts one write deletes, so that its batch stays small.
-	maxDeletedKeyCounts = 1000
+	// maxKeyChanges limits how many changes of each kind one write has, so that its batch stays small.
+	maxKeyChanges = 1000
 )
 
-// shareKeyCounts writes this gateway's new counts to the settings topic, and deletes the counts that have expired,
-// including those of gateways that have stopped. After a failure, the next call tries again.
+// shareKeyCounts writes this gateway's new counts and layouts of keys to the settings topic, and deletes those that have
+// expired, including those of gateways that have stopped. After a failure, the next call tries again.
 func (s *Store) shareKeyCounts(ctx context.Context) {
-	grown, expired := s.keys.changes(time.Now())
-	if len(grown) == 0 && len(expired) == 0 {
+	grownCounts, expiredCounts := s.keys.changes(time.Now())
+	newLayouts, expiredLayouts := s.layouts.changes(time.Now())
+
+	var records []*batch.Record
+	for id, keys := range grownCounts {
+		records = append(records, newSettingsTopicRecord(id.recordKey(), strconv.AppendInt(nil, keys, 10)))
+	}
+	for _, id := range firstKeyChanges(expiredCounts) {
+		records = append(records, newSettingsTopicRecord(id.recordKey(), nil))
+	}
+	for _, layout := range firstKeyChanges(newLayouts) {
+		records = append(records, newLayoutRecord(layout))
+	}
+	for _, layout := range firstKeyChanges(expiredLayouts) {
+		records = append(records, newSettingsTopicRecord(layout.recordKey(), nil))
+	}
+	if len(records) == 0 {
 		return
 	}
-	expired = expired[:min(len(expired), maxDeletedKeyCounts)]
 
-	var b batch.Builder
-	for id, keys := range grown {
-		b.Add(newSettingsTopicRecord(id.recordKey(), strconv.AppendInt(nil, keys, 10)))
-	}
-	for _, id := range expired {
-		b.Add(newSettingsTopicRecord(id.recordKey(), nil))
-	}
-
-	err := s.writeKeyCounts(ctx, b.Encode())
+	err := s.writeKeyRecords(ctx, records...)
 	if err == nil || store.CodeOf(err) == store.CodeNotReady || ctx.Err() != nil {
 		return
 	}
-
 	s.warnOfCountingAlone(ctx, err)
-	for _, id := range expired {
-		s.keys.applyRecord(id, nil) // no tombstone will arrive that frees this memory
+
+	// No tombstones will arrive that free this memory.
+	for _, id := range expiredCounts {
+		s.keys.applyRecord(id, nil)
+	}
+	for _, layout := range expiredLayouts {
+		s.layouts.applyRecord(layout, nil)
 	}
 }
 
-// writeKeyCounts appends to the settings topic, and reads the records back. It uses no idempotency key, which would
-// itself stay on the brokers. Storing a count twice does no harm.
-func (s *Store) writeKeyCounts(ctx context.Context, counts batch.Batch) error {
+func firstKeyChanges[T any](changes []T) []T { return changes[:min(len(changes), maxKeyChanges)] }
+
+func newLayoutRecord(l keyLayout) *batch.Record {
+	return newSettingsTopicRecord(l.recordKey(), []byte("true"))
+}
+
+// writeKeyRecords appends counts or layouts to the settings topic, and reads them back. It uses no idempotency key, which
+// would itself stay on the brokers. Storing such a record twice does no harm.
+func (s *Store) writeKeyRecords(ctx context.Context, records ...*batch.Record) error {
 	ctx = context.WithValue(ctx, settingsAccessContextKey{}, true)
 	if err := s.prepareSettingsTopic(ctx); err != nil {
 		return err
 	}
 
+	var b batch.Builder
+	for _, r := range records {
+		b.Add(r)
+	}
 	acks, err := s.Commit(ctx, store.Unit{
-		Appends: []store.Append{{Partition: store.Partition{Topic: settingsTopic}, Batch: counts}},
+		Appends: []store.Append{{Partition: store.Partition{Topic: settingsTopic}, Batch: b.Encode()}},
 	})
 	if store.CodeOf(err) == store.CodeCommitTimeout {
-		return nil // if the records are missing, the counts are still due at the next call
+		return nil // if the records are missing, they are still due at the next call
 	}
 	if err != nil {
 		return err

@@ -299,6 +299,8 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 
 	c = kafkaCall{"PATCH " + topic + ` {"retentionMs":-1,"partitions":2}`, "", 200, `"partitions":2`}
 	onTopic(c, "DescribeConfigs", kadm.OpDescribeConfigs)
+	k.grant(k.name, literalACLs().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpCreate) // the topic has keys
+	needs(c, `Write on topic "__oncelog-settings"`, literalACLs().Topics("__oncelog-settings"), kadm.OpWrite)
 	onTopic(c, "AlterConfigs", kadm.OpAlterConfigs)
 	onTopic(c, "Alter", kadm.OpAlter)
 	g.checkKafkaCalls(c)
