@@ -313,3 +313,6 @@ func (s *Store) BeginTransactionOf(ctx context.Context, other *Store) (err error
 func (s *Store) LockConsumer(topic, name string) (unlock func()) {
 	return s.lockTransactionalID(context.Background(), "", consumerTransactionalID(topic, name))
 }
+
+// RenewAllGroups does at once what a gateway does for groups that have been idle for long.
+func (s *Store) RenewAllGroups(ctx context.Context) error { return s.renewIdleGroups(ctx, 0) }
