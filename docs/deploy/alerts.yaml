@@ -339,6 +339,13 @@ groups:
           summary: "{{ $labels.instance }}: {{ $value | humanize }} idempotency keys and producer ids are filling the heap of the Kafka brokers."
           description: Requests with a key are refused at --kafka-max-keys. Without that flag, the brokers can run out of memory. docs/scale.md lists the ways out.
 
+      - alert: OncelogKafkaVersion
+        expr: oncelog_findings_open{code="kafka-version"} > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }}: a broker runs a version of Kafka that can lose or repeat records."
+          description: The status page names the broker and its fault. On Kafka 4.0 and 4.3, a gateway does not start again unless it has --kafka-allow-faulty-version.
+
       - alert: OncelogBackupOld
         # Only a server without a bucket or a cluster has this metric. It is 0 after a restart, so the rule uses
         # its maximum over two days. The alert does not fire during a new server's first two days.

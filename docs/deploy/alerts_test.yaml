@@ -474,6 +474,15 @@ tests:
     promql_expr_test:
       - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogKafkaKeys"}', value: 1}]}
 
+  - name: the brokers of one cluster are upgraded to a faulty version
+    interval: 1m
+    input_series:
+      - {series: 'oncelog_build_info{instance="a"}', values: '1x5'}
+      - {series: 'oncelog_findings_open{instance="a",code="kafka-version"}', values: '1x5'}
+      - {series: 'oncelog_findings_open{instance="b",code="kafka-version"}', values: '0x5'}
+    promql_expr_test:
+      - {eval_time: 1m, expr: *firing, exp_samples: [{labels: '{alertname="OncelogKafkaVersion"}', value: 1}]}
+
   - name: a writer and its standby are healthy, although the standby refuses the load balancer's probes
     interval: 1m
     input_series:

@@ -35,11 +35,12 @@ func (s *Service) UpdateSource(
 		if !s.opts.Key.decryptSetting(&old, &in.SourceSettings, &in.Secrets) {
 			return nil, newUndecryptableError("source")
 		}
+		storedPreset := in.Preset
 		if err := applyMergePatch(&in, change, cleared); err != nil {
 			return nil, err
 		}
 
-		setting, err := s.encodeSourceSetting(&t, &in)
+		setting, err := s.encodeSourceSetting(&t, &in, storedPreset)
 		return setting.Value, err
 	})
 	if err != nil {

@@ -42,6 +42,8 @@ var mixedExcuses = map[string]string{
 	"Unit.Caller":                "it can only refuse a unit before that is queued",
 
 	"ProducerBlocks.ProducerBlocks": "the model has no blocks, so package pid checks the list against the issued IDs",
+	"BrokerChecks.BrokerFaults":     "only the engine for Kafka has it",
+	"BrokerChecks.CheckKeysOutlast": "only the engine for Kafka has it",
 }
 
 // mixedRequests are the structs in which a field can stand for an operation of its own, such as Append.Close.

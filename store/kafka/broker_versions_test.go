@@ -1,11 +1,13 @@
 package kafka_test
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,32 +24,91 @@ func imitateKafka40(response kmsg.Response) {
 	}
 }
 
-func TestGatewayStartsOnKafka40AndWarnsOfItsFaults(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		edit        func(kmsg.Response)
-		wantWarning bool
-	}{"the tested version": {func(kmsg.Response) {}, false}, "4.0": {imitateKafka40, true}} {
-		dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			return &editingConn{Conn: conn, edit: c.edit}, err
-		}
-		var log strings.Builder
-		options := kafka.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Brokers: brokers(t)}
-		s, err := kafka.OpenWithDialer(t.Context(), options, dial)
-		if err != nil {
-			t.Fatalf("%s: Open = %v, want success", name, err)
-		}
-
-		if _, err := appendWithKey(t, s, store.Partition{Topic: createTopic(t, open(t), 1)}, "key", "x"); err != nil {
-			t.Errorf("%s: an append got %v, want success", name, err)
-		}
-		_ = s.Close()
-
-		for _, fault := range []string{"stored twice", "KAFKA-19367"} {
-			if got := strings.Contains(log.String(), fault); got != c.wantWarning {
-				t.Errorf("%s: the log mentions %q: %t, want %t\n%s", name, fault, got, c.wantWarning, &log)
+// imitateMetadataVersion reports this as the newest metadata.version.
+func imitateMetadataVersion(newest int16) func(kmsg.Response) {
+	return func(response kmsg.Response) {
+		r, ok := response.(*kmsg.ApiVersionsResponse)
+		for i := 0; ok && i < len(r.SupportedFeatures); i++ {
+			if r.SupportedFeatures[i].Name == "metadata.version" {
+				r.SupportedFeatures[i].MaxVersion = newest
 			}
 		}
+	}
+}
+
+// openWithOptions is like openEditingResponses, but takes options, and returns the error of Open.
+func openWithOptions(t *testing.T, o kafka.Options, edit func(kmsg.Response)) (*kafka.Store, error) {
+	t.Helper()
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return &editingConn{Conn: conn, edit: edit}, err
+	}
+	o.Brokers, o.Logger = brokers(t), cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+
+	s, err := kafka.OpenWithDialer(t.Context(), o, dial)
+	if err == nil {
+		t.Cleanup(func() { _ = s.Close() })
+	}
+	return s, err
+}
+
+func TestGatewayStartsOnAFaultyKafkaOnlyIfAllowed(t *testing.T) {
+	t.Parallel()
+	for fault, edit := range map[string]func(kmsg.Response){
+		"Kafka 4.0": imitateKafka40, "Kafka 4.3": imitateMetadataVersion(30),
+	} {
+		_, err := openWithOptions(t, kafka.Options{}, edit)
+		if store.CodeOf(err) != store.CodeUnsupported || !strings.Contains(err.Error(), fault) {
+			t.Errorf("Open = %v, want a refusal that names %s", err, fault)
+		}
+
+		var log strings.Builder
+		allowed := kafka.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), AllowFaultyVersion: true}
+		s, err := openWithOptions(t, allowed, edit)
+		if err != nil {
+			t.Fatalf("%s: with the option, Open = %v, want success", fault, err)
+		}
+		if _, err := appendWithKey(t, s, store.Partition{Topic: createTopic(t, open(t), 1)}, "key", "x"); err != nil {
+			t.Errorf("%s: an append got %v, want success", fault, err)
+		}
+
+		_ = s.Close()
+		if faults := s.BrokerFaults(); len(faults) > 0 || !strings.Contains(log.String(), fault) {
+			t.Errorf("%s: got the faults %v and this log, want only a warning in the log\n%s", fault, faults, &log)
+		}
+	}
+}
+
+// A gateway cannot tell 4.4.0 from a later release with the fix.
+func TestGatewayStartsOnKafka44AndReportsItsPossibleFault(t *testing.T) {
+	t.Parallel()
+	s := openEditingResponses(t, imitateMetadataVersion(33))
+	if faults := s.BrokerFaults(); len(faults) != len(brokers(t)) || faults[0].IsCertain {
+		t.Errorf("BrokerFaults = %+v, want a possible fault for each broker", faults)
+	}
+}
+
+func TestUpgradeToAFaultyKafkaRaisesAFinding(t *testing.T) {
+	t.Parallel()
+	var isUpgraded atomic.Bool
+	s := openEditingResponses(t, func(response kmsg.Response) {
+		if isUpgraded.Load() {
+			imitateMetadataVersion(30)(response)
+		}
+	})
+	p := store.Partition{Topic: createTopic(t, s, 1)}
+
+	for _, isFaulty := range []bool{false, true, false} {
+		isUpgraded.Store(isFaulty)
+		awaitCondition(t, "the gateway knows the version", func() bool {
+			s.PollBrokerVersions(t.Context())
+			return len(s.BrokerFaults()) > 0 == isFaulty
+		})
+
+		_, status := newHTTPGateway(t, s).do("GET /findings", "")
+		if got := strings.Contains(status, `"kafka-version"`); got != isFaulty {
+			t.Errorf("the status has the finding: %t, want %t\n%s", got, isFaulty, status)
+		}
+		appendBatches(t, s, p, "the gateway keeps serving")
 	}
 }

@@ -316,3 +316,6 @@ func (s *Store) LockConsumer(topic, name string) (unlock func()) {
 
 // RenewAllGroups does at once what a gateway does for groups that have been idle for long.
 func (s *Store) RenewAllGroups(ctx context.Context) error { return s.renewIdleGroups(ctx, 0) }
+
+// PollBrokerVersions does at once what a gateway does every few seconds.
+func (s *Store) PollBrokerVersions(ctx context.Context) { s.pollBrokerVersions(ctx) }

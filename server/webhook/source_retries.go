@@ -1,0 +1,25 @@
+package webhook
+
+import (
+	"time"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// senderRetryPeriods says for how long the sender of a preset retries an event, according to its documentation. The other
+// presets serve many senders, or one that does not wait between its attempts.
+var senderRetryPeriods = map[string]time.Duration{
+	"stripe":  3 * 24 * time.Hour,
+	"shopify": 4 * time.Hour,
+	"slack":   6 * time.Minute,
+}
+
+// checkRetriesRecognised rejects a preset whose sender retries for longer than a Kafka cluster remembers an event. A source
+// that already has the preset can still be changed, so that its secret can be replaced.
+func (s *Service) checkRetriesRecognised(preset, storedPreset string) error {
+	brokers, isGateway := store.As[store.BrokerChecks](s.engine)
+	if !isGateway || preset == storedPreset {
+		return nil
+	}
+	return brokers.CheckKeysOutlast("the sender of the preset "+preset, senderRetryPeriods[preset])
+}

@@ -1,0 +1,53 @@
+package kafka_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/oncelog/oncelog/store/kafka"
+)
+
+// imitateProducerExpiry reports this as the brokers' producer.id.expiration.ms.
+func imitateProducerExpiry(expiry time.Duration) func(kmsg.Response) {
+	return func(response kmsg.Response) {
+		r, ok := response.(*kmsg.DescribeConfigsResponse)
+		if !ok || len(r.Resources) == 0 {
+			return
+		}
+		for i, config := range r.Resources[0].Configs {
+			if config.Name == "producer.id.expiration.ms" {
+				r.Resources[0].Configs[i].Value = new(fmt.Sprint(expiry.Milliseconds()))
+			}
+		}
+	}
+}
+
+func TestSourceIsRefusedIfItsSenderRetriesForLongerThanKafkaRemembers(t *testing.T) {
+	const day = 24 * time.Hour
+	const stripe, shopify = `{"preset":"stripe","secrets":["whsec_example"]}`, `{"preset":"shopify","secrets":["example"]}`
+	const refusal = "--kafka-allow-short-key-expiry"
+	source := " /topics/" + createTopic(t, open(t), 1) + "/source"
+	g := newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(day)))
+
+	g.want("PUT"+source, stripe, 422, refusal)
+	g.want("GET"+source, "", 404, "unknown-source")
+	g.want("PUT"+source, shopify, 201, "shopify")
+	g.want("PUT"+source, stripe, 422, refusal)
+	g.want("PATCH"+source, stripe, 422, refusal)
+
+	newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(3*day))).want("PUT"+source, stripe, 200, "stripe")
+
+	// The secret of a stored source can still be replaced.
+	g.want("PATCH"+source, `{"secrets":["whsec_another"]}`, 200, "stripe")
+	g.want("PUT"+source, stripe, 200, "stripe")
+	g.want("DELETE"+source, "", 204, "")
+
+	allowing, err := openWithOptions(t, kafka.Options{AllowShortKeyExpiry: true}, imitateProducerExpiry(day))
+	if err != nil {
+		t.Fatal(err)
+	}
+	newHTTPGateway(t, allowing).want("PUT"+source, stripe, 201, "stripe")
+}
