@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -159,6 +160,9 @@ func TestReusedKeyIsRefusedIfOnlyAHeaderOrTheTimestampDiffers(t *testing.T) {
 		first, retry, other := send(records[0]), send(records[0]), send(records[1])
 		if first != nil || retry != nil || store.CodeOf(other) != store.CodeKeyReused {
 			t.Errorf("%s: got %v, %v and %v; want two successes and key-reused", key, first, retry, other)
+		}
+		if refusal, ok := errors.AsType[*store.Error](other); ok && key == "no timestamp" && !refusal.OnlyTimestampsDiffer {
+			t.Errorf("%s: got %v, want it to say that only the timestamps differ", key, other)
 		}
 	}
 }

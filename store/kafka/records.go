@@ -141,6 +141,11 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 // sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores deleted
 // records, and whether a value was sent as JSON, text or bytes.
 func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
+	return compareRecords(b, stored, offset, false)
+}
+
+// compareRecords is like [sameRecords], but can ignore the records' timestamps.
+func compareRecords(b *batch.Batch, stored []*kgo.Record, offset int64, ignoreTimes bool) bool {
 	whole, err := batch.Parse(b.Bytes)
 	var r batch.Reader
 	if err != nil || r.ResetVerified(b.Bytes) != nil {
@@ -160,7 +165,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 		if stored[0].Offset != offset {
 			continue
 		}
-		if !sameRecord(&mine, stored[0], headersMayChange) {
+		if !sameRecord(&mine, stored[0], headersMayChange, ignoreTimes) {
 			return false
 		}
 		stored = stored[1:]
@@ -168,7 +173,7 @@ func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
 	return true
 }
 
-func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange bool) bool {
+func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange, ignoreTimes bool) bool {
 	var theirs batch.Record
 	fromKafkaRecord(&theirs, stored, time.Time{})
 	bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
@@ -186,18 +191,23 @@ func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange bool) b
 	}
 
 	return slices.EqualFunc(
-		headersToCompare(encoded.Headers, headersMayChange),
-		headersToCompare(storedHeaders, headersMayChange),
+		headersToCompare(encoded.Headers, headersMayChange, ignoreTimes),
+		headersToCompare(storedHeaders, headersMayChange, ignoreTimes),
 		func(a, b kmsg.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
 }
 
 // headersToCompare removes the headers in which a retry may differ. One is always oncelog's own content-type, which
 // comes first.
-func headersToCompare(headers []kmsg.Header, onlyTimestamp bool) []kmsg.Header {
+func headersToCompare(headers []kmsg.Header, headersMayChange, ignoreTimes bool) []kmsg.Header {
 	if len(headers) > 0 && headers[0].Key == headerContentType {
 		headers = headers[1:]
 	}
-	return slices.DeleteFunc(headers, func(h kmsg.Header) bool { return onlyTimestamp && h.Key != headerTimestamp })
+	return slices.DeleteFunc(headers, func(h kmsg.Header) bool {
+		if h.Key == headerTimestamp {
+			return ignoreTimes
+		}
+		return headersMayChange
+	})
 }
 
 // sameBytes reports whether two byte slices are equal, treating nil and empty as different.
