@@ -350,15 +350,15 @@ func TestCopyOutlastsItsKeys(t *testing.T) {
 	expectCopy(t, from, to, "t")
 }
 
-// A copy is interrupted between a batch and its commit. Only the same caller can resume it, because the target knows
-// the batch only by that caller's idempotency key.
+// A copy is interrupted between a batch and its commit. If the caller has its own idempotency keys, no other can
+// resume it, because the target knows the batch only by its key.
 func TestOnlyTheSameCallerResumesACopy(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	from, to := newServerProcess(t), newServerWithAuth(t)
 	from.createTopic("t", 1, openapi.TopicConfig{})
 	appendForms(t, from, "t", 0)
-	first := to.createToken("--scope", "admin", "--name", "first")
+	first := to.createToken("--scope", "admin", "--name", "first", "--own-keys")
 	c := transfer.Copier{Source: from.client, Target: to.clientWithToken(first)}
 	work, err := c.Plan(t.Context())
 	if err != nil {

@@ -274,7 +274,7 @@ func TestTokensThatTheServerMayNotRead(t *testing.T) {
 		must(t, os.Chown(file, owner, owner))
 		eventually(t, func() error {
 			_, err := client.Topics(t.Context(), producer.Page{})
-			obeyed := owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeUnauthenticated)
+			obeyed := owner == user && err == nil || owner == 0 && errors.Is(err, producer.CodeNotReady)
 			return errorUnless(obeyed, "the file belongs to user %d: %v", owner, err)
 		})
 	}

@@ -29,8 +29,10 @@ func TestDowngradeWithinAFormatLosesNothing(t *testing.T) {
 		"killed":  (*serverProcess).kill,
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newServerWithAuth(t)
-			token := writeTempFile(t, g.createToken("--scope", "produce", "--name", "importer"))
+			// Releases before 0.26 cannot read a token that uses the topic's keys.
+			g := newUnstartedServer(t)
+			g.startWithToken(g.createToken("--scope", "admin", "--name", "root", "--own-keys"))
+			token := writeTempFile(t, g.createToken("--scope", "produce", "--name", "importer", "--own-keys"))
 			g.oncelog("source", "set", "payments", "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 			deliverEvents(t, g, "1", "2")
 			g.mustRunWithInput("a\nb\n", "produce", "payments", "--name", "nightly", "--token-file", token)

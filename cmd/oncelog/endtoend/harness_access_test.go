@@ -39,11 +39,16 @@ func (g *serverProcess) runOnDataDir(args ...string) string {
 func newServerWithAuth(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
 	g := newUnstartedServer(t, flags...)
-	root := g.createToken("--scope", "admin", "--name", "root")
-	g.options = []producer.ClientOption{producer.WithToken(root)}
-	g.env = []string{tokenVariable + "=" + root}
-	g.start()
+	g.startWithToken(g.createToken("--scope", "admin", "--name", "root"))
 	return g
+}
+
+// startWithToken starts the server. Its client and its client commands use the token.
+func (g *serverProcess) startWithToken(token string) {
+	g.tb.Helper()
+	g.options = []producer.ClientOption{producer.WithToken(token)}
+	g.env = []string{tokenVariable + "=" + token}
+	g.start()
 }
 
 // clientWithToken returns a client of the server that authenticates with token.
