@@ -48,9 +48,10 @@ func TestFirstTokenSwitchesAccessOn(t *testing.T) {
 	})
 
 	_, err := g.client.Topic(t.Context(), "t")
-	wantErrorCode(t, err, producer.CodeNotReady)
-	_, err = g.clientWithToken(token).Topic(t.Context(), "t")
-	wantErrorCode(t, err, producer.CodeNotReady)
+	wantErrorCode(t, err, producer.CodeUnauthenticated)
+	if _, err := g.clientWithToken(token).Topic(t.Context(), "t"); err != nil {
+		t.Error(err)
+	}
 
 	g.stop()
 	out, err := exec.Command("oncelog", "serve", "--data", g.data, "--listen", g.listen).CombinedOutput()

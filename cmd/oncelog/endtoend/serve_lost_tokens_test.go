@@ -19,9 +19,9 @@ func wantRefusalToStart(t *testing.T, words, data string, flags ...string) {
 // newServerWithAccessFile starts a server whose tokens are outside its data directory, and creates the topic t.
 func newServerWithAccessFile(t *testing.T, flags ...string) *serverProcess {
 	t.Helper()
-	tokens := newUnstartedServer(t)
-	g := newUnstartedServer(t, append(flags, "--access-file", filepath.Join(tokens.data, "access.json"))...)
-	g.startWithToken(tokens.createToken("--scope", "admin"))
+	file := filepath.Join(t.TempDir(), "tokens.json")
+	g := newUnstartedServer(t, append(flags, "--access-file", file)...)
+	g.startWithToken(g.createToken("--scope", "admin", "--access-file", file))
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	return g
 }
