@@ -7,22 +7,23 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // pollCountingGateway counts the full listings of its settings. Each would cost a real gateway a request to Kafka.
 type pollCountingGateway struct {
-	clusteredStore
+	storetest.Gateway
 	polls atomic.Int64
 }
 
 func (g *pollCountingGateway) Settings(ctx context.Context) ([]store.Setting, <-chan struct{}, error) {
 	g.polls.Add(1)
-	return g.clusteredStore.Settings(ctx)
+	return g.Gateway.Settings(ctx)
 }
 
 func TestGatewayPollsSettingsOnlyBeforeItRefusesAClaim(t *testing.T) {
 	t.Parallel()
-	gateway := &pollCountingGateway{clusteredStore: clusteredStore{Store: memory.Open(memory.Options{})}}
+	gateway := &pollCountingGateway{Gateway: storetest.Gateway{Engine: memory.Open(memory.Options{})}}
 	e := newEnvWithStore(t, gateway, withWebhooks)
 	e.createTopic("t")
 	e.createTopic("dead")

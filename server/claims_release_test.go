@@ -30,15 +30,6 @@ func TestReleaseIsValidated(t *testing.T) {
 	e.get(billingPath).wantProblem("unknown-consumer")
 }
 
-func TestEngineWithoutReleaseRefusesIt(t *testing.T) {
-	t.Parallel()
-	e := newEnvWithStore(t, storeWithoutDone{memory.Open(memory.Options{})})
-	e.createTopic("t")
-
-	e.doJSON("POST", billingPath+"/claim", `{"member":"a","release":[1]}`).wantProblem("unsupported")
-	e.claim(`"a","release":[]`)
-}
-
 // storeWithUnreadablePartition fails to read partition 2.
 type storeWithUnreadablePartition struct{ *memory.Store }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 func TestValuesOfClaims(t *testing.T) {
@@ -141,7 +142,7 @@ func TestAfterIsValidated(t *testing.T) {
 
 func TestEngineWithoutPositionsRefusesKeepAndAfter(t *testing.T) {
 	t.Parallel()
-	e := newEnvWithStore(t, storeWithoutDone{memory.Open(memory.Options{})})
+	e := newEnvWithStore(t, storetest.Without(memory.Open(memory.Options{}), "positions"))
 	e.doJSON("POST", e.createTopic("t")+"/batches", oneRecordBatch).wantStatus(200)
 	generation := e.claim(`"a"`)[0].Generation
 	if got := decodeBody[openapi.Limits](e.get("/limits").wantStatus(200)).Capabilities; slices.Contains(got, "positions") {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
-	"github.com/oncelog/oncelog/store/memory"
 )
 
 // doneCommitFields returns the JSON fields that commit a position and done offsets under a claim.
@@ -161,14 +160,6 @@ func TestTooManyRangesAreRefusedWhileParsing(t *testing.T) {
 			t.Errorf("got %s, want a complaint about more than 10000 ranges", a.body)
 		}
 	}
-}
-
-func TestEngineThatWouldDropDoneRefusesIt(t *testing.T) {
-	t.Parallel()
-	e := newEnvWithStore(t, storeWithoutDone{memory.Open(memory.Options{})})
-	e.createTopic("t")
-	fillTopic(e, "t", 10, 1, 0)
-	e.commitTo(0, doneCommitFields(e.claim(`"a"`)[0], 1, "3")).wantProblem("unsupported")
 }
 
 func TestConsumerTellsArrivalOfOldestWaitingRecord(t *testing.T) {

@@ -11,14 +11,20 @@ import (
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/observe"
 	"github.com/oncelog/oncelog/store/reorder"
+	"github.com/oncelog/oncelog/store/stack"
 )
 
-// An embedded server must refuse a reused sequence even if it is given a bare bolt.Store.
+// An embedded server must refuse a reused sequence even if it is given a bare bolt.Store, or one in the
+// program's own wrapper.
 func TestServeChecksOldRetriesWithoutTheRepeatDecorator(t *testing.T) {
 	t.Parallel()
 	quiet := slog.New(slog.DiscardHandler)
 	for name, wrap := range map[string]func(store.Engine) store.Engine{
-		"bare":            func(st store.Engine) store.Engine { return st },
+		"bare":         func(st store.Engine) store.Engine { return st },
+		"in a wrapper": func(st store.Engine) store.Engine { return struct{ store.Engine }{st} },
+		"with a wrapper below the stack": func(st store.Engine) store.Engine {
+			return stack.New(struct{ store.Engine }{st}, stack.Options{Logger: quiet})
+		},
 		"with the others": func(st store.Engine) store.Engine { return observe.New(reorder.New(st, 0), quiet, "") },
 	} {
 		t.Run(name, func(t *testing.T) {

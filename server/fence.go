@@ -9,9 +9,8 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// headerProducerFence holds a [store.Fence] as PID/EPOCH. It is a header because older servers ignore those, whereas
-// they refuse a pid beside an idempotency key. The OpenAPI document mentions it only in prose, because a new parameter
-// would change the method signatures of regenerated SDKs.
+// headerProducerFence holds a [store.Fence] as PID/EPOCH. The OpenAPI document mentions it only in prose, because a
+// new parameter would change the method signatures of regenerated SDKs.
 const headerProducerFence = "Producer-Fence"
 
 // detailFenceNotChecked is the error of the append routes that would store a replaced producer's records.
@@ -19,11 +18,8 @@ const detailFenceNotChecked = "is not checked on this route; " +
 	"send the records to /topics/{topic}/partitions/{partition}/batches or to /transactions"
 
 // acceptFence sets u.Fence from the request's header, if it has one. It repeats the header in the response, so that the
-// client can tell this server from one that ignores it.
-//
-// If the engine cannot check a fence, the write goes ahead without the echo, as on an older server. Named clients
-// always send the header, so a refusal would stop them from working with such an engine.
-func (s *Server) acceptFence(x *request.Exchange, r *http.Request, u *store.Unit) error {
+// client notices a proxy that drops it.
+func acceptFence(x *request.Exchange, r *http.Request, u *store.Unit) error {
 	values := r.Header[headerProducerFence]
 	if len(values) == 0 {
 		return nil
@@ -41,9 +37,7 @@ func (s *Server) acceptFence(x *request.Exchange, r *http.Request, u *store.Unit
 			"must be the pid and epoch that PUT /producers/NAME returned, as in 17/0")
 	}
 
-	if s.engineSupports("fence") {
-		u.Fence = &fence
-		x.Header().Set(headerProducerFence, values[0])
-	}
+	u.Fence = &fence
+	x.Header().Set(headerProducerFence, values[0])
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // The finding about a refused request needs attention until the same request succeeds, its topic is deleted or the
@@ -156,7 +157,7 @@ func TestOnlyLastingAuthenticationFailuresNeedAttention(t *testing.T) {
 			if _, err := st.CreateTopic(t.Context(), "t", 1, store.DefaultConfig()); err != nil {
 				t.Fatal(err)
 			}
-			s.Serve(map[bool]store.Engine{false: st, true: clusteredStore{Store: st}}[clustered])
+			s.Serve(map[bool]store.Engine{false: st, true: storetest.Gateway{Engine: st}}[clustered])
 			p := findingsProbe{t, s}
 
 			p.request(401, postToT, "1")

@@ -22,7 +22,7 @@ const maxNamedKeyOwners = 10
 // If the key is unknown, the error says which keys were searched. Otherwise the caller might conclude that another
 // caller's record was never stored, and send it again.
 func (s *Server) findKeyForCaller(
-	ctx context.Context, keys store.Keys, caller *access.Caller, topic, key string,
+	ctx context.Context, keys store.Local, caller *access.Caller, topic, key string,
 ) (p store.Partition, ack store.Ack, err error) {
 	owners := keyOwnersToSearch(caller, topic)
 	for _, owner := range owners {
@@ -58,7 +58,7 @@ func keyOwnersToSearch(caller *access.Caller, topic string) []string {
 
 // findKeyOfOwner looks up an idempotency key among those that the caller with the name owner uses.
 func (s *Server) findKeyOfOwner(
-	ctx context.Context, keys store.Keys, owner, topic, key string,
+	ctx context.Context, keys store.Local, owner, topic, key string,
 ) (store.Partition, store.Ack, error) {
 	p, ack, err := keys.Key(ctx, owner, topic, key)
 	if owner == topicKeyOwner || store.CodeOf(err) != store.CodeUnknownKey {
@@ -73,7 +73,7 @@ func (s *Server) findKeyOfOwner(
 
 // explainUnknownKeyToAdmin returns the error for a key that the topic's keys lack. It names the callers whose own keys
 // have it.
-func (s *Server) explainUnknownKeyToAdmin(ctx context.Context, keys store.Keys, topic, key string) error {
+func (s *Server) explainUnknownKeyToAdmin(ctx context.Context, keys store.Local, topic, key string) error {
 	const howToSearch = "give a story the parameter owner, as in oncelog story --owner NAME"
 
 	var owners []string

@@ -8,6 +8,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // wantProducerBlocks compares a summary of GET /producer-blocks with want. A dash stands for an absent ID.
@@ -76,11 +77,11 @@ func TestProducerBlocksFollowTheCallersRights(t *testing.T) {
 
 func TestProducerBlocksOfOtherEngines(t *testing.T) {
 	t.Parallel()
-	gateway := newEnvWithStore(t, clusteredStore{Store: memory.Open(memory.Options{})})
+	gateway := newEnvWithStore(t, storetest.Gateway{Engine: memory.Open(memory.Options{})})
 	gateway.wantProducerBlocks("next -, reserved -")
 	gateway.get("/producer-blocks").wantBodyContains(`"issuer":"kafka"`, "Kafka issues the producer ids")
 
-	newEnv(t).get("/producer-blocks").wantProblemDetail("unsupported", "in blocks")
+	newEnv(t).get("/producer-blocks").wantProblemDetail("unsupported", "does not support this")
 }
 
 func TestNameInPostProducersPointsToPut(t *testing.T) {

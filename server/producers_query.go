@@ -138,7 +138,7 @@ func (p *producerListQuery) matchesSearch(st store.Engine, id int64) bool {
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
 func (p *producerListQuery) findPage(
-	ctx context.Context, st store.Engine, producers store.Producers, now time.Time,
+	ctx context.Context, st store.Engine, now time.Time,
 ) ([]producerListRow, error) {
 	o := status.OutcomesOf(st)
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
@@ -157,7 +157,7 @@ func (p *producerListQuery) findPage(
 	}
 
 	for {
-		sums, err := producers.Producers(ctx, p.topic, after, size)
+		sums, err := st.Producers(ctx, p.topic, after, size)
 		for _, s := range sums {
 			after = s.ID
 			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil)}
@@ -189,7 +189,7 @@ func (p *producerListQuery) findPage(
 
 // servePage runs the query and responds with one page of producers.
 func (p *producerListQuery) servePage(
-	x *request.Exchange, r *http.Request, st store.Engine, producers store.Producers, now time.Time,
+	x *request.Exchange, r *http.Request, st store.Engine, now time.Time,
 ) error {
 	if p.topic != "" {
 		if _, err := st.Topic(r.Context(), p.topic); err != nil {
@@ -197,7 +197,7 @@ func (p *producerListQuery) servePage(
 		}
 	}
 
-	sums, err := p.findPage(store.Peek(r.Context()), st, producers, now)
+	sums, err := p.findPage(store.Peek(r.Context()), st, now)
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,13 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // A reader gets no record twice if one of its requests goes to a server that does not know a new partition yet.
 func TestReadTopicWithStaleMetadata(t *testing.T) {
 	t.Parallel()
-	late := &staleMetadataStore{Store: memory.Open(memory.Options{})}
+	late := &staleMetadataStore{Gateway: storetest.Gateway{Engine: memory.Open(memory.Options{})}}
 	e := newEnvWithStore(t, late)
 	e.doJSON("PUT", "/topics/t", `{"partitions":3}`).wantStatus(201)
 	fillTopic(e, "t", 5, 1, 0, 1, 2)

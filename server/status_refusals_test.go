@@ -12,6 +12,7 @@ import (
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 func TestRefusedAppendsAreSeen(t *testing.T) {
@@ -87,7 +88,7 @@ func TestStrangersRaiseNoAlarm(t *testing.T) {
 				t.Fatal(err)
 			}
 			if clustered {
-				s.Serve(clusteredStore{Store: st})
+				s.Serve(storetest.Gateway{Engine: st})
 			} else {
 				s.Serve(st)
 			}

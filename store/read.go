@@ -29,7 +29,7 @@ type Read struct {
 // A ReadPlan tells an engine what the caller of a [Read] already knows, and what it will read next. An engine in front
 // of a cluster then needs no round trip for each partition. A plan must not be modified once it has been passed.
 type ReadPlan struct {
-	// Bounds is what [BulkLookups.TopicBounds] returned for the partition, in a call that began at ListedAt. The read
+	// Bounds is what [Cluster.TopicBounds] returned for the partition, in a call that began at ListedAt. The read
 	// need not see records that were appended later.
 	Bounds   Bounds
 	ListedAt time.Time
@@ -83,7 +83,7 @@ type BatchHeader struct {
 	// the same sequence numbers. It is zero if unknown. The hash includes any offset commits in the same write;
 	// see [Unit.Committed].
 	Digest sequence.Digest
-	// Erased is the number of the batch's records that were deleted individually; see [Eraser]. In engines that
+	// Erased is the number of the batch's records that were deleted individually; see [Local.Erase]. In engines that
 	// can erase, it includes records removed by a trim that ended inside the batch.
 	//
 	// [Partitions.Headers] lists a partly erased batch as it was appended, but without its CRC. [Engine.Read]
@@ -106,7 +106,7 @@ type Bounds struct {
 	// Ended lists the partition's earlier timelines, oldest first. Each ended with a restore from a backup.
 	Ended []EndedHistory
 	// Holes reports that the log has offset gaps, because some records at or after Earliest were erased; see
-	// [Eraser].
+	// [Local.Erase].
 	Holes bool
 	// Closed says that the topic is closed, so HighWatermark is final.
 	Closed bool

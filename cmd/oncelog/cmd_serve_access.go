@@ -21,12 +21,11 @@ const markInterval = time.Second
 func (c *serveCmd) guardStore(
 	ctx context.Context, control *access.Control, st store.Engine, log *slog.Logger,
 ) (stop func(), err error) {
-	settings, ok := store.As[store.Settings](st)
-	if !ok || len(c.Kafka) > 0 {
+	if len(c.Kafka) > 0 {
 		return func() {}, nil
 	}
 
-	all, _, err := settings.Settings(store.Peek(context.WithoutCancel(ctx)))
+	all, _, err := st.Settings(store.Peek(context.WithoutCancel(ctx)))
 	if err != nil {
 		return nil, fmt.Errorf("find out whether the store has had tokens: %w", err)
 	}

@@ -21,13 +21,11 @@ func HasMark(settings []store.Setting) bool {
 // MarkStore saves in the store that it is served with access control, if it is; see [HasMark]. A store without topics
 // cannot be marked, so call it regularly. It is cheap while the store's settings stay the same.
 func (c *Control) MarkStore(ctx context.Context, st store.Engine) error {
-	settings, hasSettings := store.As[store.Settings](st)
-	topics, hasTopics := store.As[store.Topics](st)
-	if c.Anonymous() || !hasSettings || !hasTopics || c.isMarkKnownToExist() {
+	if c.Anonymous() || c.isMarkKnownToExist() {
 		return nil
 	}
 
-	all, changed, err := settings.Settings(store.Peek(ctx))
+	all, changed, err := st.Settings(store.Peek(ctx))
 	if err != nil {
 		return err
 	}
@@ -36,12 +34,12 @@ func (c *Control) MarkStore(ctx context.Context, st store.Engine) error {
 		return nil
 	}
 
-	first, err := topics.Topics(store.Peek(ctx), "", 1)
+	first, err := st.Topics(store.Peek(ctx), "", 1)
 	if err != nil || len(first) == 0 {
 		return err
 	}
 	mark := store.Setting{Topic: first[0].Name, TopicID: first[0].ID, Name: markSetting, Value: []byte("on")}
-	return settings.PutSetting(store.ConfirmLater(ctx), mark)
+	return st.PutSetting(store.ConfirmLater(ctx), mark)
 }
 
 func (c *Control) isMarkKnownToExist() bool {

@@ -19,7 +19,7 @@ import (
 // watch. If u is invalid, the error is left for the commit to report.
 func (s *Service) NoteDeadLetter(ctx context.Context, u *store.Unit) error {
 	originals, ok := deadLetteredOffsets(u)
-	if !ok || !s.settings.Supported() || s.consumers == nil {
+	if !ok {
 		return nil
 	}
 
@@ -115,7 +115,7 @@ func (s *Service) registerClientDeadLetterTopic(
 func (s *Service) isValidDeadLetterCommit(
 	ctx context.Context, principal string, commit *store.PositionCommit, originals offsets.Set,
 ) (bool, error) {
-	c, err := s.consumers.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
+	c, err := s.engine.Consumer(store.Peek(ctx), commit.Partition.Topic, commit.Consumer)
 	if err != nil {
 		return false, err
 	}

@@ -73,7 +73,7 @@ func (s *Service) getOrCreateDeadLetterIndex(
 		return index
 	}
 	// If the lookup fails, the index's memory is charged to the principal "".
-	c, _ := s.consumers.Consumer(store.Peek(ctx), topic, consumer)
+	c, _ := s.engine.Consumer(store.Peek(ctx), topic, consumer)
 	return s.deadLetters.EnsureIndex(deadLetterTopic, c.Owner)
 }
 

@@ -90,9 +90,6 @@ func (s *Service) ForgetErased(ctx context.Context, e *store.Erasure) {
 // purgeOldFilterValues removes the filter values that a topic's push subscriptions no longer use from their
 // histories.
 func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error {
-	if !s.settings.Supported() {
-		return nil
-	}
 	t, _, err := s.findTopicAndSettings(store.Peek(ctx), topic)
 	if err != nil {
 		return err
@@ -104,9 +101,6 @@ func (s *Service) purgeOldFilterValues(ctx context.Context, topic string) error 
 // their copies of the data are never shown or resent. A stored flag is needed because the log itself shows an
 // erasure only until retention removes that offset.
 func (s *Service) markDeadLettersOfErasedRecords(ctx context.Context, topic string, erased []letters.Position) error {
-	if !s.settings.Supported() {
-		return nil
-	}
 	t, cache, err := s.findTopicAndSettings(store.Peek(ctx), topic)
 	if err != nil {
 		return err

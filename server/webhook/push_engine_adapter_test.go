@@ -54,7 +54,7 @@ func TestSkippedRecordDoesNotCountAsHandled(t *testing.T) {
 	target.Skip = true
 
 	name, attempts := push.Name{Topic: "t", TopicID: topic.ID, Consumer: "c"}, make(chan int64, 100)
-	log := &pushEngineAdapter{Name: name, engine: engine, consumers: engine, pages: pages.NewReader(engine, 1<<20)}
+	log := &pushEngineAdapter{Name: name, engine: engine, pages: pages.NewReader(engine, 1<<20)}
 	log.owner.Store(new(""))
 	w := push.Start(push.Options{
 		Name: name, Log: seekingLog{log}, Client: push.NewClient(nil), Member: "m", Serial: true,

@@ -59,7 +59,7 @@ func (s *Service) reconcileWorkers(ctx context.Context) (*settingsCache, error) 
 	defer s.reconcileMu.Unlock()
 
 	cache, err := s.currentSettings(ctx)
-	if err != nil || s.closed || s.consumers == nil {
+	if err != nil || s.closed {
 		return cache, err
 	}
 
@@ -151,12 +151,12 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 		log:     s.opts.Logger.With(slog.String("topic", name.Topic), slog.String("consumer", name.Consumer)),
 	}
 	w.attempts.capacity = maxAttemptsKept
-	log := &pushEngineAdapter{Name: name, engine: s.engine, consumers: s.consumers, pages: s.pages, traits: s.traits}
+	log := &pushEngineAdapter{Name: name, engine: s.engine, pages: s.pages, traits: s.traits}
 	log.owner.Store(&owner)
 
 	w.Worker = push.Start(push.Options{
 		Name:   name,
-		Log:    log.asLog(),
+		Log:    log,
 		Client: s.client,
 		Gate:   s.requestGate,
 		Member: s.member,

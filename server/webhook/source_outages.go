@@ -13,7 +13,7 @@ import (
 // Call it once, as soon as the server accepts webhooks. It does nothing on Kafka, where other gateways may have
 // been ready in the meantime.
 func (s *Service) TrackOutages() {
-	if s.settings.Supported() && !s.traits.SharedByServers {
+	if !s.traits.SharedByServers {
 		s.outages.Start(s.lifetime)
 	}
 }

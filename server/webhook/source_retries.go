@@ -2,8 +2,6 @@ package webhook
 
 import (
 	"time"
-
-	"github.com/oncelog/oncelog/store"
 )
 
 // senderRetryPeriods says for how long the sender of a preset retries an event, according to its documentation. The other
@@ -17,9 +15,8 @@ var senderRetryPeriods = map[string]time.Duration{
 // checkRetriesRecognised rejects a preset whose sender retries for longer than a Kafka cluster remembers an event. A source
 // that already has the preset can still be changed, so that its secret can be replaced.
 func (s *Service) checkRetriesRecognised(preset, storedPreset string) error {
-	brokers, isGateway := store.As[store.BrokerChecks](s.engine)
-	if !isGateway || preset == storedPreset {
+	if preset == storedPreset {
 		return nil
 	}
-	return brokers.CheckKeysOutlast("the sender of the preset "+preset, senderRetryPeriods[preset])
+	return s.engine.CheckKeysOutlast("the sender of the preset "+preset, senderRetryPeriods[preset])
 }

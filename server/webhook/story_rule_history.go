@@ -43,9 +43,6 @@ func (s *Service) endRuleChange(ctx context.Context, t *store.Topic, consumer st
 // ForgetPast deletes a consumer's history of former push settings and resent offsets. Call it after the
 // consumer has been deleted.
 func (s *Service) ForgetPast(ctx context.Context, topic, consumer string) error {
-	if !s.settings.Supported() {
-		return nil
-	}
 	t, cache, err := s.findTopicAndSettings(ctx, topic)
 	if err != nil {
 		return err

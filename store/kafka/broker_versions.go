@@ -109,7 +109,7 @@ func (s *Store) noteBrokerFaults(ctx context.Context, faults []store.BrokerFault
 }
 
 // BrokerFaults returns the faults of the brokers' versions, unless [Options.AllowFaultyVersion] is set. It implements
-// [store.BrokerChecks].
+// [store.Cluster].
 func (s *Store) BrokerFaults() []store.BrokerFault {
 	if s.allowFaultyVersion {
 		return nil

@@ -7,7 +7,7 @@ import (
 )
 
 // CheckKeysOutlast fails if the brokers forget an idempotency key while its sender still retries, unless
-// [Options.AllowShortKeyExpiry] is set. It implements [store.BrokerChecks].
+// [Options.AllowShortKeyExpiry] is set. It implements [store.Cluster].
 func (s *Store) CheckKeysOutlast(sender string, retryPeriod time.Duration) error {
 	// The topics' settings show the expiry as it was at startup, so a higher one counts only after a restart.
 	expiry := s.expiry.current()

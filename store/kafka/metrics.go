@@ -2,7 +2,7 @@ package kafka
 
 import "github.com/oncelog/oncelog/store"
 
-// Measures returns the engine's own metrics; see [store.Measured].
+// Measures returns the engine's own metrics; see [store.Engine].
 func (s *Store) Measures() []store.Measure {
 	keys, limit := s.EstimateKeys()
 	return []store.Measure{

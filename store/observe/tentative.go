@@ -6,7 +6,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-// tentativeGrace is how long the sequence errors of [store.Tentative] appends are ignored. A healthy producer sends the
+// tentativeGrace is how long the sequence errors of [store.Unit.Tentative] appends are ignored. A healthy producer sends the
 // refused batch alone right away, but another sender may repeat its whole request forever.
 const tentativeGrace = 10 * time.Second
 

@@ -88,9 +88,8 @@ func (c *Clock) Add(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-// Run tests an engine against the contract of package store. The engine must implement [store.Topics],
-// [store.Partitions] and [store.Producers]. Tests of other optional interfaces are skipped if the engine lacks
-// them.
+// Run tests an engine against the contract of package store. A test of an optional capability is skipped if the engine
+// lacks it.
 func Run(t *testing.T, f Factory) {
 	subjects := []struct {
 		name string

@@ -10,11 +10,10 @@ import (
 
 // kafkaVersionFindings returns a finding if brokers run a version of Kafka that loses or repeats records. st may be nil.
 func kafkaVersionFindings(st store.Engine) []openapi.Finding {
-	brokers, ok := store.As[store.BrokerChecks](st)
-	if !ok {
+	if st == nil {
 		return nil
 	}
-	faults := brokers.BrokerFaults()
+	faults := st.BrokerFaults()
 	if len(faults) == 0 {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 
 type engineWithFaults struct {
 	store.Engine
-	store.BrokerChecks
 	faults []store.BrokerFault
 }
 

@@ -31,9 +31,10 @@ type Log interface {
 type CountingLog interface {
 	Log
 	// ReadCounted returns record batches starting at offset, and blocks until the memory budget allows the
-	// read. The memory is charged to the target's URL until release is called.
+	// read. The memory is charged to the target's URL until release is called. If maxRecords is not 0, the
+	// read fetches only the batches needed for that many records.
 	ReadCounted(
-		ctx context.Context, url string, partition int, offset int64,
+		ctx context.Context, url string, partition int, offset int64, maxRecords int,
 	) (page store.Records, release func(), err error)
 }
 
@@ -49,8 +50,7 @@ type RangeLog interface {
 // multiLeaseLog is an optional extension of [Log] in which one member can lease many partitions, and release them
 // separately. Its positions must have a [Position.Generation].
 //
-// The Log of oncelog forward lacks this extension, and so does that of an engine without the capability "release".
-// With those, a worker claims one partition under each member name.
+// The Log of oncelog forward lacks this extension, so its worker claims one partition under each member name.
 type multiLeaseLog interface {
 	// ClaimUpTo is like [Log.Claim], but leases up to the given number of partitions.
 	ClaimUpTo(ctx context.Context, member string, partitions int) ([]store.Lease, error)

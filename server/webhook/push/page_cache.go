@@ -224,12 +224,13 @@ func (c *pageCache) readPage(ctx context.Context, t *Target, offset int64, recor
 		err    error
 	)
 	p := &recordPage{first: offset, recordLimit: records, free: func() {}}
+	maxRecords := 0 // a whole page
 	if records < maxPageRecords {
-		ctx = pages.WithMaxRecords(ctx, records)
+		maxRecords = records
 	}
 
 	if log, counts := c.opts.Log.(CountingLog); counts {
-		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset)
+		stored, p.free, err = log.ReadCounted(ctx, t.url.String(), c.partition, offset, maxRecords)
 	} else {
 		stored, err = c.opts.Log.Read(ctx, c.partition, offset)
 	}

@@ -130,7 +130,7 @@ func (t *Table) All() (all []store.Setting, changed <-chan struct{}) {
 	return slices.Clone(u.Settings), u.Changed
 }
 
-// SettingsSince implements [store.SettingsFeed]. It never fails.
+// SettingsSince implements [store.Settings]. It never fails.
 func (t *Table) SettingsSince(_ context.Context, version uint64) (store.SettingsUpdate, error) {
 	return t.changesSince(version), nil
 }

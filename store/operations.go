@@ -2,92 +2,12 @@ package store
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/oncelog/oncelog/store/offsets"
 )
 
-// Capabilities returns the optional features that an engine supports, by their names in the
-// HTTP API.
-func Capabilities(e Engine) []string {
-	var out []string
-	addIf := func(name string, ok bool) {
-		if ok {
-			out = append(out, name)
-		}
-	}
-
-	if u, ok := As[Units](e); ok {
-		out = append(out, u.UnitParts()...)
-	}
-
-	_, ok := As[Keys](e)
-	addIf("key-lookup", ok)
-	_, ok = As[Names](e)
-	addIf("names", ok)
-	_, ok = As[Consumers](e)
-	addIf("consumers", ok)
-	_, ok = As[Rolls](e)
-	addIf("roll", ok)
-	_, ok = As[Snapshots](e)
-	addIf("snapshots", ok)
-	_, ok = As[Backups](e)
-	addIf("backup", ok)
-	_, ok = As[Eraser](e)
-	addIf("erase", ok)
-	_, ok = As[Tidier](e)
-	addIf("tidy", ok)
-	_, ok = As[Expiry](e)
-	addIf("expire-producer", ok)
-
-	_, ok = As[Settings](e)
-	addIf("hooks", ok && slices.Contains(out, "keys"))
-	addIf("push", ok && slices.Contains(out, "consumers"))
-	addIf("dead-letters", ok && slices.Contains(out, "consumers"))
-
-	_, ok = As[Streams](e)
-	addIf("streams", ok)
-	_, ok = As[Bookmarks](e)
-	addIf("bookmarks", ok)
-
-	return out
-}
-
-// Units is implemented by engines whose Commit supports more than a single plain append in an atomic write
-// ([Unit]), for example idempotency keys or transactions.
-type Units interface {
-	// UnitParts returns the names of the optional features that Commit supports:
-	//   - "keys": an idempotency key for the whole write
-	//   - "record-keys": an idempotency key for each record
-	//   - "conditions": appends with an expected offset
-	//   - "transactions": several appends and offset commits in one write
-	//   - "done": commits of offsets that were completed out of order
-	//   - "positions": both [PositionCommit.After] and [Claim.Keep]
-	//   - "release": [Claim.Release], [Claim.MaxRecords] and [Claim.SplitAbandoned]
-	//   - "fence": [Unit.Fence]
-	UnitParts() []string
-}
-
-// DoneLimit is implemented by engines that raise the limit on a consumer's out-of-order commits. Offsets that a
-// consumer completes ahead of its committed offset ([PositionCommit.Done]) are stored as ranges, by default at
-// most [offsets.MaxRanges] per partition.
-type DoneLimit interface {
-	// MaxDoneRanges returns how many ranges of completed offsets a consumer can have ahead of its committed
-	// offset in one partition. The limit never changes, and is at most [offsets.MaxStoredRanges].
-	MaxDoneRanges() int
-}
-
-// MaxDoneRanges returns how many ranges of completed offsets the engine lets a consumer have ahead of its
-// committed offset in one partition; see [PositionCommit.Done].
-func MaxDoneRanges(e Engine) int {
-	if l, ok := As[DoneLimit](e); ok {
-		return l.MaxDoneRanges()
-	}
-	return offsets.MaxRanges
-}
-
-// Topics is implemented by engines that can create, list, update and delete topics.
+// Topics is the part of an [Engine] that creates, lists, updates and deletes topics.
 type Topics interface {
 	// CreateTopic creates a topic. It fails with CodeTopicExists if the name is taken.
 	CreateTopic(ctx context.Context, name string, partitions int, c Config) (Topic, error)
@@ -101,54 +21,18 @@ type Topics interface {
 	// DeleteTopic deletes the topic and all of its data. When it returns, a new topic with the
 	// same name starts empty.
 	DeleteTopic(ctx context.Context, name string) error
+
+	// SearchTopics returns at most limit topics whose names satisfy match and are greater than after, sorted by
+	// name. match must be fast, and must not call the engine.
+	SearchTopics(ctx context.Context, match func(name string) bool, after string, limit int) ([]Topic, error)
+	// CountPartitions returns the total number of partitions in all topics whose names begin with prefix.
+	CountPartitions(ctx context.Context, prefix string) (int, error)
+	// ConsumedTopics returns the sorted names of all topics that have consumers. The result may also include
+	// topics without consumers.
+	ConsumedTopics(ctx context.Context) ([]string, error)
 }
 
-// Defaults is implemented by engines whose default topic settings differ from [DefaultConfig].
-type Defaults interface{ DefaultConfig() Config }
-
-// DefaultsOf returns the default topic settings of an engine.
-func DefaultsOf(e Engine) Config {
-	if d, ok := As[Defaults](e); ok {
-		return d.DefaultConfig()
-	}
-	return DefaultConfig()
-}
-
-// Clustered is implemented by engines that store records in an external cluster, such as Kafka, that several
-// servers share.
-type Clustered interface {
-	ClusterID() string
-	// OffsetAt returns the offset of the first record that arrived at or after t, or the high watermark if
-	// there is none. In a cluster, arrival times are not monotonic, because they come from the clocks of
-	// different servers and programs.
-	OffsetAt(ctx context.Context, p Partition, t time.Time) (int64, error)
-}
-
-// KeyEstimator is implemented by engines whose idempotency keys take memory in an external cluster, which fails if
-// there are too many.
-type KeyEstimator interface {
-	// EstimateKeys returns how many keys the cluster remembers, and the number at which the engine refuses writes with
-	// a key, or 0 if it never does. It is cheap enough to call every second.
-	EstimateKeys() (keys, limit int64)
-}
-
-// BrokerChecks is implemented by engines whose guarantees depend on the version and the settings of external brokers.
-type BrokerChecks interface {
-	// BrokerFaults returns the known faults of the brokers that the operator has not accepted. It is cheap enough to
-	// call every second.
-	BrokerFaults() []BrokerFault
-	// CheckKeysOutlast fails if the brokers forget an idempotency key within a sender's retry period, and the operator
-	// has not accepted that. sender describes the sender in the error.
-	CheckKeysOutlast(sender string, retryPeriod time.Duration) error
-}
-
-// A BrokerFault is a way in which the version of one broker loses or repeats records.
-type BrokerFault struct {
-	Description string
-	IsCertain   bool // false if the broker may have the fix
-}
-
-// Partitions is implemented by engines that can describe partitions and delete their oldest records.
+// Partitions is the part of an [Engine] that describes partitions and deletes their oldest records.
 type Partitions interface {
 	Partition(ctx context.Context, p Partition) (PartitionInfo, error)
 	// Headers returns at most limit batch headers, starting with the batch that contains offset. It fails with
@@ -160,15 +44,7 @@ type Partitions interface {
 	Trim(ctx context.Context, p Partition, before int64) (earliest int64, err error)
 }
 
-// Rolls is implemented by engines that can roll a partition's active segment on request.
-type Rolls interface {
-	// Roll closes the active segment, takes a producer state snapshot and opens a new segment. It does nothing
-	// if the active segment is empty. An engine may skip the snapshot if there are many producers and little
-	// has changed since the previous snapshot.
-	Roll(ctx context.Context, p Partition) (PartitionInfo, error)
-}
-
-// Producers is implemented by engines that can look up the state of idempotent producers.
+// Producers is the part of an [Engine] that looks up idempotent producers, and manages their names and bookmarks.
 type Producers interface {
 	// Producers returns at most limit producers with IDs greater than after, sorted by ID. It lists producers
 	// with unexpired state in at least one partition of the topic, or of any topic if topic is empty. The
@@ -187,42 +63,7 @@ type Producers interface {
 	// PartitionProducer returns a producer's state in one partition. It fails with CodeUnknownProducerID if the
 	// producer has no state there, or the state has expired.
 	PartitionProducer(ctx context.Context, p Partition, id int64) (ProducerState, error)
-}
 
-// Expiry is implemented by engines that can expire a producer's state on request.
-type Expiry interface {
-	// ExpireProducer durably replaces the producer's state in a partition with a tombstone. It fails with
-	// CodeUnknownProducerID if the producer has no unexpired state there.
-	ExpireProducer(ctx context.Context, p Partition, id int64) error
-}
-
-// Snapshots takes, lists and verifies snapshots of producer state.
-type Snapshots interface {
-	// TakeSnapshots takes a producer state snapshot of each partition that f selects, at the partition's high
-	// watermark. It replaces any snapshot that already exists at that offset.
-	TakeSnapshots(ctx context.Context, f SnapshotFilter) ([]Snapshot, error)
-	// Snapshots returns the snapshots, sorted by topic, partition and offset.
-	Snapshots(ctx context.Context, f SnapshotFilter) ([]Snapshot, error)
-	// Snapshot returns the snapshot at an offset, and at most limit of its live producers with IDs greater than
-	// after, sorted by ID. It fails with CodeUnknownSnapshot if there is no such snapshot.
-	Snapshot(ctx context.Context, p Partition, offset, after int64, limit int) (Snapshot, []ProducerState, error)
-	DeleteSnapshot(ctx context.Context, p Partition, offset int64) error
-	// VerifySnapshot rebuilds the producer state from the log up to the snapshot's offset, and compares the
-	// result with the snapshot. If the log no longer starts at offset 0, it rebuilds from the previous
-	// snapshot.
-	VerifySnapshot(ctx context.Context, p Partition, offset int64) (SnapshotDiff, error)
-}
-
-// Keys looks up idempotency keys.
-type Keys interface {
-	// Key looks up the append that was first stored in the topic with an idempotency key. It returns the
-	// partition and the ack that a retry would get, or fails with CodeUnknownKey.
-	Key(ctx context.Context, principal, topic, key string) (Partition, Ack, error)
-}
-
-// Names manages named producers. Like Kafka's transactional ID, a name maps to a stable producer ID. A client
-// can use it to resume its sequence numbers after a restart.
-type Names interface {
 	// ClaimName takes over a producer name, as Kafka's InitProducerId does for a transactional ID. It raises
 	// the producer's epoch, which fences the previous holder, or creates the producer if the name is new. It
 	// fails with CodeForbidden if the name belongs to another principal.
@@ -235,6 +76,10 @@ type Names interface {
 	// DeleteName deletes a named producer, whose ID is never reused. It fails with CodeForbidden if the name no
 	// longer belongs to owner; see [SameOwner].
 	DeleteName(ctx context.Context, name, owner string) error
+	// Bookmarks returns a producer's bookmarks, sorted by topic and partition. A producer without a name has none.
+	// It fails with CodeUnknownProducerID if the producer's name has been deleted, or if the engine knows that the
+	// ID was never issued.
+	Bookmarks(ctx context.Context, id int64) ([]Bookmark, error)
 }
 
 // NamedProducer is a producer whose ID is registered under a name, so that it survives client restarts.
@@ -287,11 +132,11 @@ type Claim struct {
 	// Keep lists leases, by generation, that this request must not take over even if they have expired. A
 	// worker that runs several consumer members uses it to stop them from taking each other's partitions.
 	//
-	// Keep has no effect on a lease that was released or replaced, or on other workers' requests. See [Units]
-	// for whether an engine supports it.
+	// Keep has no effect on a lease that was released or replaced, or on other workers' requests. It needs the
+	// capability "positions".
 	Keep []int64
 	// Release lists leases of this consumer, by generation, that end before new ones are granted, whichever member
-	// holds them. Generations that are not current are ignored. See [Units] for whether an engine supports it.
+	// holds them. Generations that are not current are ignored.
 	Release []int64
 	// MaxRecords stops the claim from leasing further partitions once the chosen ones have this many unprocessed
 	// records, each counted up to its first range in [Lease.Done]. 0 means no limit.
@@ -357,25 +202,4 @@ type ConsumerPosition struct {
 	// own. A rewind clears Done, and so does a manual seek (a commit without a lease) to the current offset.
 	Done offsets.Set
 	Past Past // history of the offsets that were processed rather than skipped
-}
-
-// Backups makes backups of a store while it is in use.
-type Backups interface {
-	// Backup returns a consistent copy of the whole store: records, producer state, snapshots and issued
-	// producer IDs. It fails with CodeOverloaded if another backup stays open for more than a moment, and with
-	// CodeStorageFull if there is not enough space.
-	Backup(ctx context.Context) (*Backup, error)
-}
-
-// Statistics provides an engine's statistics.
-type Statistics interface {
-	// Stats returns the engine's current statistics. It is cheap enough to call every second.
-	Stats() Stats
-}
-
-// Measured is implemented by engines that have additional metrics.
-type Measured interface {
-	// Measures returns the current values of the engine-specific metrics. The set of metrics never changes, and
-	// the call is cheap.
-	Measures() []Measure
 }

@@ -1,0 +1,55 @@
+package storetest
+
+import (
+	"context"
+	"slices"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+// Gateway makes an engine look like that of a gateway to Kafka. Of [store.Cluster], it has the operations that reads and
+// changes of settings need. It is the only writer of its settings, so its conditional writes always succeed.
+type Gateway struct{ store.Engine }
+
+// Info implements [store.Engine].
+func (g Gateway) Info() store.Info {
+	info := g.Engine.Info()
+	info.Clustered, info.ClusterID, info.ComparesRetries = true, "c", true
+	return info
+}
+
+// TopicBounds implements [store.Cluster].
+func (g Gateway) TopicBounds(ctx context.Context, topic string) ([]store.Bounds, error) {
+	t, err := g.Topic(ctx, topic)
+	all := make([]store.Bounds, t.Partitions)
+	for n := 0; n < t.Partitions && err == nil; n++ {
+		all[n], err = g.Bounds(ctx, store.Partition{Topic: topic, Number: n})
+	}
+	return all, err
+}
+
+// CreateSetting implements [store.Cluster].
+func (g Gateway) CreateSetting(ctx context.Context, s store.Setting) (bool, error) {
+	return true, g.PutSetting(ctx, s)
+}
+
+// SwapSetting implements [store.Cluster].
+func (g Gateway) SwapSetting(ctx context.Context, s store.Setting, _ []byte) (bool, error) {
+	return true, g.PutSetting(ctx, s)
+}
+
+// Without returns an engine that does not announce the given capabilities.
+func Without(e store.Engine, capabilities ...string) store.Engine { return lacking{e, capabilities} }
+
+type lacking struct {
+	store.Engine
+	hidden []string
+}
+
+func (l lacking) Info() store.Info {
+	info := l.Engine.Info()
+	info.Capabilities = slices.DeleteFunc(slices.Clone(info.Capabilities), func(name string) bool {
+		return slices.Contains(l.hidden, name)
+	})
+	return info
+}
