@@ -59,7 +59,7 @@ func TestRecoveryOfADeletedDirectory(t *testing.T) {
 
 	restored := newUnstartedServer(t)
 	restored.data = filepath.Join(w.dir, "new-data")
-	restored.start()
+	restored.startWithToken(restored.createToken("--scope", "admin"))
 	restored.appendRecords("payments", 0, textRecord("3"))
 	wantPaymentEvents(t, restored, "1 3")
 }
