@@ -49,7 +49,7 @@ func TestCallerMayReuseItsBuffers(t *testing.T) {
 type reusedString [16]byte
 
 func (s *reusedString) set(text string) string {
-	return unsafe.String(&s[0], copy(s[:], text)) //nolint:gosec // the test needs a string that changes
+	return unsafe.String(&s[0], copy(s[:], text))
 }
 
 // sendWithReusedStrings sends records to three topics in turn. Each has its topic's name in its value and media type.

@@ -124,9 +124,7 @@ func TestHandlerMayDoWithoutAResult(t *testing.T) {
 
 func TestWorkerDoesNotWaitForOtherSends(t *testing.T) {
 	for name, send := range map[string]func(context.Context, *producer.Producer){
-		"with another context": func(_ context.Context, p *producer.Producer) {
-			p.Send(context.Background(), validResult) //nolint:contextcheck // another context is what is tested
-		},
+		"with another context": func(_ context.Context, p *producer.Producer) { p.Send(context.Background(), validResult) },
 		"after the call": func(ctx context.Context, p *producer.Producer) {
 			time.AfterFunc(time.Millisecond, func() { p.Send(context.WithoutCancel(ctx), validResult) })
 		},
