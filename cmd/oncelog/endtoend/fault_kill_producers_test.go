@@ -103,6 +103,9 @@ func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 		r := rand.New(rand.NewPCG(k.rand.Uint64(), 0))
 		sending.Go(func() {
 			sent[i] = k.send(p, i, r)
+			for _, s := range sent[i] {
+				s.ack, s.err = s.future.Wait(context.Background())
+			}
 			if err := p.Close(context.Background()); err != nil {
 				t.Errorf("%s: close: %v", k.name, err)
 			}
@@ -132,7 +135,6 @@ func (k *killStorm) run(t *testing.T, g *serverProcess, proxy *badProxy) {
 	var acked, duplicates, refused, unknown int
 	for _, all := range sent {
 		for _, s := range all {
-			s.ack, s.err = s.future.Wait(t.Context())
 			k.check(t, s, stored)
 			switch {
 			case s.err == nil && s.ack.Duplicate:
