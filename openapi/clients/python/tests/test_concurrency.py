@@ -221,13 +221,13 @@ class RestartTest(Case):
         for concurrency in (4, 1):
             topic, seen = self.topic(str(concurrency), partitions=3, values=range(3)), []
             url, held = f"{self.server.url}/topics/{topic}/consumers/c/claim", {}
-            for member in ("me-0.1", "me-0.1-0.0", "me-1.0"):
+            for member in ("me-0.1", "me-0.1-0.0", "me-1-7.0"):
                 answer = httpx.post(url, json={"member": member, "from": "earliest", "ttlMs": 300_000})
                 held[member] = answer.json()["claims"][0]["partition"]
             handle = self.until(held["me-0.1"], lambda record, seen=seen: seen.append(record.partition))
             self.log.work(topic, "c", handle, member="me", concurrency=concurrency, stop=self.stop)
             self.assertEqual(seen, [held["me-0.1"]])
-            self.assertCountEqual(self.positions(topic), [(1, None), (0, "me-0.1-0.0"), (0, "me-1.0")])
+            self.assertCountEqual(self.positions(topic), [(1, None), (0, "me-0.1-0.0"), (0, "me-1-7.0")])
             self.stop.clear()
 
 

@@ -203,7 +203,7 @@ class FollowerTest(Case):
                 await log.append(topic, "new")
                 self.assertEqual((await anext(readers[0])).value, "new")
 
-        with mock.patch("oncelog._reader.LONG_POLL_MS", 60_000):
+        with mock.patch("oncelog._pages.LONG_POLL_MS", 60_000):
             asyncio.run(main())
 
 

@@ -1,11 +1,12 @@
-"""A programmer's slip is refused or gets one warning, and the correct program next to it gets neither."""
+"""A programmer's slip gives the right result, an error or one warning. The correct program next to it stays quiet."""
 
 import asyncio
 import itertools
 import math
 import threading
+import time
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import aclosing, closing, suppress
 from enum import Enum
 from http import HTTPStatus
 from unittest import mock
@@ -60,36 +61,59 @@ class HandlerTest(Case):
             asyncio.run(log.close())
         self.assertFalse(self.stop.is_set(), "the worker has not reached the end of the topic")
 
-    def test_returned_future_or_exception(self):
-        for returned, advice in [
-            (Future(), "result()"),
-            ([finished(), Future()], "result()"),
-            (finished(error=ValueError()), "result()"),
-            (ValueError("declined"), "raise it"),
-            ((None, ValueError("declined")), "raise it"),
-        ]:
-            for on_loop, kind in WORKERS:
-                with self.subTest(returned, on_loop=on_loop, kind=kind):
-                    self.run_worker(lambda *_, returned=returned: returned, on_loop, kind)
-                    self.assert_warns(rf"^the consumer c\d+ .*{advice}")
+    def test_returned_failure_counts_as_raised(self):
+        def fail_later():
+            future = Future()
+            threading.Timer(0.01, future.set_exception, [ValueError("declined")]).start()
+            return future
 
-    def test_returned_send(self):
-        answered = threading.Event()
-        self.addCleanup(answered.set)
-        slow = self.intercepted(lambda _, pass_on: answered.wait(60) and pass_on())
-        self.run_worker(lambda record: slow.send(self.out, record.value))
-        answered.set()
-        self.assert_warns("pending")
+        failures = {
+            "exception": lambda: ValueError("declined"),
+            "failed future": lambda: finished(error=ValueError("declined")),
+            "pending future": fail_later,
+            "list of futures": lambda: [None, finished(), fail_later()],
+        }
+        for n, ((name, failure), (on_loop, kind)) in enumerate(itertools.product(failures.items(), WORKERS)):
+            with self.subTest(name, on_loop=on_loop, kind=kind), self.assertLogs("oncelog", "WARNING"):
+                dead = self.topic(f"dead{n}")
+                self.run_worker(lambda *_, fail=failure: fail(), on_loop, kind, dead_letter_topic=dead, max_attempts=1)
+                self.assertCountEqual(self.values(dead), range(3))
 
-    def test_returned_task(self):
-        async def start_task(_):
-            return asyncio.create_task(asyncio.sleep(60))
+    def test_exception_in_a_returned_list_gets_a_warning(self):
+        self.run_worker(lambda _: (None, ValueError("declined")))
+        self.assert_warns(r"^the consumer c\d+ .*raise it")
+
+    def test_returned_futures_may_use_the_transaction(self):
+        with ThreadPoolExecutor() as pool:
+
+            def send_in_threads(record, tx):
+                return [pool.submit(lambda: (time.sleep(0.01), tx.send(self.out, record.value))) for _ in range(2)]
+
+            for on_loop in False, True:
+                self.run_worker(send_in_threads, on_loop, TRANSFORM)
+
+        self.assertEqual(self.values(self.out), [0, 0, 1, 1, 2, 2] * 2)
+        self.assert_warns()
+
+    def test_returned_task_is_awaited(self):
+        handled = []
+
+        async def handle_later(record):
+            await asyncio.sleep(0.01)
+            handled.append(record.value)
+
+        async def start_task(record):
+            return asyncio.create_task(handle_later(record))
 
         self.run_worker(start_task, on_loop=True)
-        self.assert_warns("pending")
 
-        self.run_worker(lambda _: asyncio.sleep(0, "awaited by the worker"), on_loop=True)
+        self.assertEqual(handled, [0, 1, 2])
         self.assert_warns()
+
+    def test_returned_list_of_coroutines_stops_the_worker(self):
+        self.addCleanup((coroutine := asyncio.sleep(0)).close)
+        with self.assertRaisesRegex(TypeError, "not awaited"):
+            self.run_worker(lambda _: [finished(), coroutine], on_loop=True)
 
     def test_finished_work_may_be_returned(self):
         def wait_and_return(record, *_):
@@ -170,8 +194,8 @@ class HandlerTest(Case):
         self.log.work(self.input, "None", lambda _: None)
         self.assert_warns()
 
-        self.log.work(self.input, None, lambda _: None)
-        self.assert_warns("unset variable")
+        with self.assertRaisesRegex(Error, "unset variable"):
+            self.log.work(self.input, None, self.fail)
 
     def test_log_has_the_reason_for_a_lost_lease(self):
         problem = {"code": "consumer-fenced", "detail": "the member has a twin", "outcome": "not-applied"}
@@ -261,11 +285,15 @@ class ArgumentTest(Case):
 
     def test_enum_member_with_two_names(self):
         member = Enum("Topic", {"OUT": self.topic()}, type=str).OUT
-        self.log.create_topic("Topic.OUT")
-        for n in range(2):
-            self.log.send(member, n).result()
-        self.assert_warns(f'"Topic.OUT".*"{member.value}"')
-        self.assertEqual(self.values("Topic.OUT"), [0, 1], "the records of existing programs have moved")
+        calls = [
+            lambda: self.log.create_topic(member),
+            lambda: self.log.send(member, 1),
+            lambda: _transaction.Transaction().send(member, 1),
+            lambda: Client(self.server.url, producer=member),
+        ]
+        for call in calls:
+            self.assertRaisesRegex(Error, 'pass its value, or "Topic.OUT"', call)
+        self.assertEqual(self.values(member.value), [])
 
     def test_enum_member_with_one_name(self):
         class Topic(str, Enum):
@@ -279,9 +307,8 @@ class ArgumentTest(Case):
         self.assert_warns()
 
     def test_topic_is_none(self):
-        with self.assertCode("unknown-topic"):
-            self.log.append(None, 1)
-        self.assert_warns("unset variable")
+        for write in self.log.append, self.log.send:
+            self.assertRaisesRegex(Error, "unset variable", write, None, 1)
 
     def test_place_finds_the_partition_or_refuses(self):
         self.log.create_topic("17")
@@ -354,14 +381,43 @@ class ReaderTest(Case):
         self.assertEqual(asyncio.run(take_over(self.topic())), "after the cancellation")
 
     def test_second_loop_continues_after_an_error_or_a_break(self):
-        reader = self.log.read_topic(self.name)
-        with self.assertCode("unknown-topic"):
-            list(reader)
+        readers = self.log.read_topic(self.name), self.log.read(self.name)
+        for reader in readers:
+            with self.assertCode("unknown-topic"):
+                list(reader)
 
         self.topic(values=range(3))
-        for _ in reader:
-            break
-        self.assertEqual([record.value for record in reader], [1, 2])
+        for reader in readers:
+            for _ in reader:
+                break
+            self.assertEqual([record.value for record in reader], [1, 2])
+
+    def test_partition_reader_continues_after_a_timeout(self):
+        async def read(topic):
+            async with AsyncClient(self.server.url) as log:
+                reader = log.read(topic, follow=True)
+                with self.assertRaises(asyncio.TimeoutError):
+                    await asyncio.wait_for(anext(reader), 0.05)
+
+                await log.send(topic, "late")
+                await log.close_topic(topic)
+                return [record.value async for record in reader]
+
+        self.assertEqual(asyncio.run(read(self.topic())), ["late"])
+
+    def test_reader_is_closed_like_a_generator(self):
+        topic = self.topic(values=range(3))
+        with closing(self.log.read(topic)) as reader:
+            next(reader)
+        self.assertEqual(list(reader), [])
+
+        async def read_after_close():
+            async with AsyncClient(self.server.url) as log:
+                async with aclosing(log.read(topic)) as reader:
+                    await anext(reader)
+                return [record async for record in reader]
+
+        self.assertEqual(asyncio.run(read_after_close()), [])
 
 
 class ExitTest(Program):
@@ -373,18 +429,75 @@ class ExitTest(Program):
             await asyncio.sleep(0)
     """
 
-    def test_loop_ends_before_its_writes(self):
-        topic = self.topic()
+    def test_writes_are_finished_after_their_loop_has_ended(self):
+        """There are more appends and transactions than threads, and more sends than the buffer holds."""
         code = """
             async def transact(topic, n):
                 async with log.transaction() as tx:
                     tx.send(topic, n)
         """
-        runs, writes = ("asyncio.run", "asyncio.new_event_loop().run_until_complete"), ("log.send", "transact")
-        for run, write in [*itertools.product(runs, writes), ("asyncio.run", "log.append")]:
+        runs = "asyncio.run", "asyncio.new_event_loop().run_until_complete"
+        counts = {"log.send": 8, "log.append": 150, "transact": 150}
+        for n, (run, (write, count)) in enumerate(itertools.product(runs, counts.items())):
             with self.subTest(run=run, write=write):
-                said = self.run_program(topic, HEAD, self.TASKS, code, f"{run}(start({write}, 2000))")
-                self.assertEqual(said.count("the event loop has ended"), 1, said)
+                topic = self.topic(str(n))
+                said = self.run_program(topic, HEAD, self.TASKS, code, f"{run}(start({write}, {count}))")
+
+                self.assertEqual(sorted(self.values(topic)), list(range(count)))
+                self.assertNotIn("write", said)
+
+    def test_child_process_finishes_its_writes(self):
+        code = """
+            child = multiprocessing.get_context("fork").Process(target=lambda: asyncio.run(start()))
+            child.start(), child.join()
+        """
+        said = self.run_program(topic := self.topic(), HEAD, self.TASKS, code)
+        self.assertEqual((said, self.values(topic)), ("", list(range(8))))
+
+    def test_write_that_fails_after_its_loop_is_logged(self):
+        code = """
+            loop_ended = threading.Event()
+            log = AsyncClient(url, event_hooks={"request": [lambda _: loop_ended.wait(60)]})
+            asyncio.run(start(log.append, 1))
+            loop_ended.set()
+        """
+        said = self.run_program("missing", HEAD, self.TASKS, code)
+        self.assertRegex(said, "^a write has failed after its event loop had stopped: .*unknown-topic.*\n$")
+
+    def test_exit_gives_up_on_queued_writes_in_an_outage(self):
+        code = """
+            import httpx
+            loop_ended, requests = threading.Event(), threading.Semaphore(1)
+            def fail_once_and_hang(_):
+                loop_ended.wait(60), requests.acquire()
+                raise httpx.ConnectError("refused")
+
+            log = AsyncClient(url, give_up_after=0, transport=httpx.MockTransport(fail_once_and_hang))
+            log._pool._limit = 1
+            asyncio.run(start(log.append, 5))
+            loop_ended.set()
+        """
+        said = self.run_program(self.topic(), HEAD, self.TASKS, code)
+        self.assertIn("the program has ended before 4 of its sends, appends and transactions", said)
+
+    def test_cancelled_write_does_not_delay_the_exit(self):
+        code = """
+            log = AsyncClient(url, event_hooks={"request": [lambda _: time.sleep(600)]})
+            async def main():
+                await asyncio.gather(asyncio.wait_for(log.append(topic, 1), 0.01), return_exceptions=True)
+            asyncio.run(main())
+        """
+        self.assertEqual(self.run_program(self.topic(), HEAD, code), "")
+
+    def test_exit_with_success_does_not_hide_a_failed_record(self):
+        topic = self.topic(max_batch_bytes=100)
+        with self.assertCode("too-large"), Client(self.server.url) as log:
+            log.send(topic, "x" * 200)
+            raise SystemExit(0)
+
+        with self.assertRaises(SystemExit), self.assertLogs("oncelog", "ERROR"), Client(self.server.url) as log:
+            log.send(topic, "x" * 200)
+            raise SystemExit(3)
 
     def test_write_is_forgotten_after_its_loop_was_closed(self):
         """A program that runs each job on a new loop would otherwise keep the value of every append."""

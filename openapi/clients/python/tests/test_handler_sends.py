@@ -1,0 +1,197 @@
+"""A worker commits a record only after the records that its handler has passed to `send` are stored."""
+
+import asyncio
+import itertools
+import logging
+import threading
+from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import TimeoutError as FutureTimeoutError
+from contextlib import suppress
+from contextvars import copy_context
+from unittest import mock
+
+import test_concurrency
+from test_handlers import WORKERS
+
+from oncelog import AsyncClient, Client, Error
+from oncelog._handler_sends import current_sends
+from oncelog._worker import job
+
+TOO_LARGE = "x" * 2000
+
+
+class Case(test_concurrency.Case):
+    def setUp(self):
+        super().setUp()
+        self.out, self.suffixes = self.topic("out", max_batch_bytes=1000), map(str, itertools.count())
+        self.writer = Client(self.server.url)
+        self.addCleanup(self.close_writer)
+
+        logging.disable(logging.ERROR)
+        self.addCleanup(logging.disable, logging.NOTSET)
+
+    def close_writer(self):
+        with suppress(Error):  # it raises the errors of the records that the test has made fail
+            self.writer.close()
+
+    def closed_topic(self, count=3):
+        topic = self.topic(next(self.suffixes), values=range(count))
+        self.log.close_topic(topic)
+        return topic
+
+    def run_worker(self, topic, handler, on_loop=False, kind=("work", 1), **options):
+        method, concurrency = kind
+        options |= {"concurrency": concurrency, "stop": self.stop}
+
+        async def run_on_loop():
+            async with AsyncClient(self.server.url) as log:
+                await getattr(log, method)(topic, "c", handler, **options)
+
+        if on_loop:
+            asyncio.run(run_on_loop())
+        else:
+            getattr(self.log, method)(topic, "c", handler, **options)
+
+    def dead_letters(self, handler, *worker):
+        """Handles three records, with one attempt each. Returns the values of those that have failed."""
+        dead = self.topic(next(self.suffixes))
+        self.run_worker(self.closed_topic(), handler, *worker, dead_letter_topic=dead, max_attempts=1)
+        return sorted(self.values(dead))
+
+    def held_writer(self):
+        """Returns a client whose records wait until the returned event is set."""
+        released = threading.Event()
+
+        def hold(request, pass_on):
+            if request.url.path.endswith("/batches"):
+                released.wait(60)
+            return pass_on()
+
+        writer = self.intercepted(hold)
+        self.addCleanup(released.set)
+        return writer, released
+
+
+class FailureTest(Case):
+    def send(self, record):
+        """Sends a result, which the server refuses for the second record."""
+        return self.writer.send(self.out, TOO_LARGE if record.value == 1 else record.value)
+
+    def test_unchecked_failure_fails_only_its_own_call(self):
+        handlers = {
+            "ignored": lambda record, *_: self.send(record) and None,
+            "returned": lambda record, *_: self.send(record),
+            "waited for, but not checked": lambda record, *_: wait([self.send(record)]),
+        }
+        for (name, handler), worker in itertools.product(handlers.items(), WORKERS):
+            with self.subTest(name, worker=worker):
+                self.assertEqual(self.dead_letters(handler, *worker), [1])
+
+    def test_handler_may_skip_a_failure_that_it_has_seen(self):
+        def catch_result(record):
+            with suppress(Error):
+                self.send(record).result()
+
+        def catch_flush(record):
+            self.send(record)
+            with suppress(Error):
+                self.writer.flush()
+
+        def leave_to_callback(record):
+            self.send(record).add_done_callback(lambda _: None)
+
+        for handler in catch_result, catch_flush, leave_to_callback:
+            with self.subTest(handler.__name__):
+                self.assertEqual(self.dead_letters(handler), [])
+
+    def test_flush_of_another_client_excuses_no_failure(self):
+        def handle(record):
+            wait([self.send(record)])
+            self.log.send(self.out, TOO_LARGE)
+            with suppress(Error):
+                self.log.flush()
+
+        self.assertEqual(self.dead_letters(handle), [1])
+
+    def test_failed_send_counts_before_the_exception_of_a_later_call(self):
+        writer, released = self.held_writer()
+        failures = [ValueError("this call comes too early")]
+
+        def handle(record):
+            if record.value == 0:
+                writer.send(self.out, TOO_LARGE)
+            elif failures:
+                released.set()
+                raise failures.pop()
+
+        self.assertEqual(self.dead_letters(handle), [0])
+        self.assertRaises(Error, writer.flush)
+
+    def test_sends_of_the_rest_of_the_program_do_not_count(self):
+        with ThreadPoolExecutor(1) as elsewhere:
+            elsewhere.submit(int).result()  # starts the thread outside the handler
+
+            def handle(record):
+                elsewhere.submit(lambda: wait([self.send(record)])).result()
+
+            self.assertEqual(self.dead_letters(handle), [])
+
+
+class WaitTest(Case):
+    def test_calls_of_a_page_go_on_while_their_sends_are_pending(self):
+        topic, (writer, released) = self.closed_topic(20), self.held_writer()
+
+        def handle(record):
+            writer.send(self.out, record.value)
+            if record.value == 19:
+                released.set()
+
+        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+            self.run_worker(topic, handle)
+
+        self.assertEqual((self.values(self.out), self.progress(topic)), (list(range(20)), [(20, "")]))
+
+    def test_stopped_worker_does_not_commit_a_call_whose_send_is_pending(self):
+        for on_loop, kind in WORKERS:
+            topic, (writer, _) = self.closed_topic(), self.held_writer()
+
+            def handle(record, *_, writer=writer):
+                writer.send(self.out, record.value).add_done_callback(lambda _: None)
+                self.stop.set()
+
+            with self.subTest(on_loop=on_loop, kind=kind), mock.patch.object(job, "_STOP_TIME", 0.2):
+                self.run_worker(topic, handle, on_loop, kind)
+                self.assertEqual(self.progress(topic), [(0, "")])
+            self.stop.clear()
+
+    def test_handler_may_give_up_on_a_send(self):
+        topic, (writer, _) = self.closed_topic(), self.held_writer()
+
+        def handle(record):
+            with suppress(FutureTimeoutError):
+                writer.send(self.out, record.value).result(timeout=0)
+
+        self.run_worker(topic, handle)
+
+        self.assertEqual((self.values(self.out), self.progress(topic)), ([], [(3, "")]))
+
+    def test_ctrl_c_commits_the_calls_whose_sends_are_stored(self):
+        topic = self.closed_topic()
+
+        def handle(record):
+            if record.value == 2:
+                self.writer.flush()
+                raise KeyboardInterrupt
+            self.writer.send(self.out, record.value)
+
+        self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
+        self.assertEqual(self.progress(topic), [(2, "")])
+
+    def test_task_that_outlives_its_handler_is_not_tracked(self):
+        contexts = []
+        self.run_worker(self.closed_topic(1), lambda _: contexts.append(copy_context()))
+
+        contexts[0].run(self.writer.send, self.out, "late")
+
+        self.assertEqual(contexts[0][current_sends].futures, [])
+        self.assertIsNone(current_sends.get())
