@@ -9,7 +9,7 @@ import { checkOptions } from "./options.js";
 import { recordsPath, startText } from "./reader.js";
 import { path } from "./server.js";
 import { checkFilter, stringifySettings } from "./settings.js";
-import { nameOf, warnOfNonText } from "./slips.js";
+import { nameOf, refuseNonText } from "./slips.js";
 import { sendableKey } from "./transaction.js";
 /** The longest timeout that a push can have. `resend` waits for the push's request, so its response may take this long. */
 const maxPushTimeoutMs = 300_000;
@@ -89,7 +89,7 @@ export class Admin {
     async setSource(topic, settings) {
         return this.#call("PUT", path("topics", topic, "source"), "preset", settings);
     }
-    /** Changes some settings of a topic's source, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a topic's source, and keeps the others. */
     async updateSource(topic, changes) {
         return this.#call("PATCH", path("topics", topic, "source"), "preset", changes);
     }
@@ -110,7 +110,7 @@ export class Admin {
         checkFilter(settings.filter, { isChange: false });
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: startText(settings.from) });
     }
-    /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a push, and keeps the others. */
     async updatePush(topic, consumer, changes) {
         checkFilter(changes?.filter, { isChange: true });
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
@@ -131,10 +131,7 @@ export class Admin {
     async deletePush(topic, consumer) {
         await this.#delete(pushPath(topic, consumer), "unknown-push");
     }
-    /**
-     * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
-     * For older servers, see docs/upgrade.md.
-     */
+    /** Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait. */
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", path("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
@@ -145,7 +142,7 @@ export class Admin {
     async listDeadLetters(topic, consumer, options = {}) {
         checkOptions("listDeadLetters", options);
         const { key } = options;
-        warnOfNonText("key", key);
+        refuseNonText("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its original id. If `result` is "accepted", its dead letter is closed. */

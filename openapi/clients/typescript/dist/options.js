@@ -1,7 +1,13 @@
 // Checks and copies the options that programs pass to the client's methods.
 //
-// In JavaScript, a method would silently ignore an option that is misspelled or belongs to another method. `checkOptions` warns of
-// those. It does not warn of names that resemble no option, because a program may keep its own fields in the same object.
+// In JavaScript, a method would silently ignore an option that belongs to another method, or is spelled as in another client. This
+// file calls such an option "misplaced". `checkOptions` deals with each field of the options in one of three ways:
+//
+// - It refuses a misplaced option that would decide which records are stored or read.
+// - It warns of any other misplaced option.
+// - It accepts a name that resembles no option, because a program may keep its own fields in the same object. Such an object has
+//   other uses, so nothing in it is refused.
+import { invalid } from "./errors.js";
 import { kindOf, warnOnce } from "./slips.js";
 const clientOptions = new Set(["token", "giveUpAfter", "onRetry", "fetch", "producer", "resume", "bufferBytes"]);
 const recordOptions = ["key", "partition", "headers", "timestamp", "contentType"];
@@ -28,66 +34,96 @@ const optionsByMethod = {
     listDeadLetters: new Set(["key"]),
     dismissAllDeadLetters: new Set(["key"]),
 };
-/**
- * Maps each spelling that a program may use to the options that it may have meant, best first. The synonyms include the names of
- * Python's client, which says `start`, and has no units in its names.
- */
-const meanings = new Map();
+const writeMethods = new Set(["send", "tx.send", "append", "appendEach", "transaction"]);
+/** A write that ignored one of these would store a record again when the program repeats it. */
+const idempotencyOptions = ["idempotencyKey", "idempotencyKeyFrom"];
+/** Any other call that ignored one of these would cover more records than the program has asked for. */
+const selectionOptions = ["from", "cursor", "partition", "key", "where", "contains"];
+/** Names that mean the same. They include those of Python's client, which says `start`, and has no units in its names. */
 const synonyms = [["from", "offset", "start"], ["where", "filter"], ["leaseMs", "lease"], ["retryDelayMs", "retryDelay"], ["ttlMs", "ttl"]];
+/** Maps each spelling that a program may use to the options that it may have meant, best first. */
+const meanings = new Map();
 for (const option of Object.values(optionsByMethod).flatMap((options) => [...options])) {
-    const group = synonyms.find((names) => names.includes(option)) ?? [option];
-    for (const name of group) {
-        const snakeCase = name.replace(/[A-Z]/g, "_$&").toLowerCase();
-        for (const spelling of [name, name.toLowerCase(), snakeCase, snakeCase.replaceAll("_", "-")])
-            meanings.set(spelling, group);
-    }
+    const sameMeaning = synonyms.find((names) => names.includes(option)) ?? [option];
+    for (const spelling of sameMeaning.flatMap(spellingsOf))
+        meanings.set(spelling, sameMeaning);
+}
+/** Returns a name in camel case, lower case, snake case and kebab case. */
+function spellingsOf(name) {
+    const snakeCase = name.replace(/[A-Z]/g, "_$&").toLowerCase();
+    return [name, name.toLowerCase(), snakeCase, snakeCase.replaceAll("_", "-")];
 }
 /** The kinds of objects that may be the value of an option, but are never an object of options. */
 const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSignal", "Headers", "Uint8Array"]);
 /**
- * Warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
+ * Refuses or warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
  *
- * `next` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and `options`
- * is only an index.
+ * `nextArgument` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and
+ * `options` is only an index. `isStoredOnce` says that a write is part of a transaction whose repeat stores nothing.
  */
-export function checkOptions(method, options, next) {
-    if (!options || Array.isArray(next))
+export function checkOptions(method, options, nextArgument, isStoredOnce = false) {
+    if (!options || Array.isArray(nextArgument))
         return;
     const accepted = optionsByMethod[method];
-    if (typeof options !== "object" || (options.constructor !== Object && valueKinds.has(kindOf(options)))) {
-        warnOnce(`${method} ignores the ${kindOf(options)} that it has got in place of its options; pass an object, as in { ${[...accepted][0]}: … }`);
+    if (!isObjectOfOptions(options)) {
+        throw invalid(`${method} takes an object of options, as in { ${[...accepted][0]}: … }, but has got a value of type ${kindOf(options)}`);
+    }
+    for (const name in options) {
+        if (!accepted.has(name))
+            checkUnknownField(method, options, name, isStoredOnce);
+    }
+}
+function isObjectOfOptions(value) {
+    if (typeof value !== "object")
+        return false;
+    return value.constructor === Object || !valueKinds.has(kindOf(value)); // the first test is only a faster way for plain objects
+}
+/** Refuses or warns of a field that a method does not take, if it is a misplaced option. */
+function checkUnknownField(method, options, name, isStoredOnce) {
+    const meant = meanings.get(name);
+    if (!meant || isUnset(options[name]) || isFieldOfStoredRecord(method, name))
         return;
-    }
-    const given = options;
-    for (const name in given) {
-        const meant = accepted.has(name) ? undefined : meanings.get(name);
-        if (!meant || isUnset(given[name]))
-            continue;
-        const isFieldOfStoredRecord = (name === "offset" || name === "raw") && accepted.has("headers"); // as in send(topic, value, record)
-        if (isFieldOfStoredRecord)
-            continue;
-        // If this method takes the option under another name, suggest that name. Otherwise, point to the methods that take it. An
-        // ignored idempotency key is reported even in an object with other uses, because a repeated call would store duplicates.
-        const right = meant.find((option) => accepted.has(option));
-        if (right) {
-            if (given[right] === undefined)
-                warnOnce(`${method} ignores the option ${name}; call it ${right}`);
-        }
-        else if (method !== "new Client" && (holdsOnlyMethodOptions(given) || meant.includes("idempotencyKey"))) {
-            warnOnce(`${method} ignores the option ${name}; ${adviseOtherMethods(meant)}`);
-        }
-    }
+    const hasOtherUses = method === "new Client" || !holdsOnlyMethodOptions(options);
+    const advice = adviceFor(method, options, meant, hasOtherUses);
+    if (!advice)
+        return;
+    if (!hasOtherUses && !isStoredOnce && wouldChangeResult(method, options, meant))
+        throw invalid(`${method} has no option ${name}; ${advice}`);
+    warnOnce(`${method} ignores the option ${name}; ${advice}`);
 }
 /** Programs leave an option out with any of these, as in `headers.get(name)` or `isKeyed && key`. */
 const isUnset = (value) => value === undefined || value === null || value === false || value === "";
+/** A program may pass a record that it has read as the options of a write, as in `send(topic, value, record)`. */
+const isFieldOfStoredRecord = (method, name) => (name === "offset" || name === "raw") && optionsByMethod[method].has("headers");
 /**
  * Tells whether an object has nothing but the options of methods. Any other object, such as a record or the settings that a
  * program passes to both `new Client` and `work`, has several uses, so a method need not take all of it.
  */
-const holdsOnlyMethodOptions = (given) => Object.keys(given).every((name) => meanings.has(name) && !clientOptions.has(name));
-function adviseOtherMethods(options) {
-    const methods = Object.entries(optionsByMethod).filter(([, accepted]) => options.some((option) => accepted.has(option)));
-    return `remove it, or use a method that takes it: ${methods.map(([method]) => method).join(", ")}`;
+function holdsOnlyMethodOptions(options) {
+    for (const name in options) {
+        if (!meanings.has(name) || clientOptions.has(name))
+            return false;
+    }
+    return true;
+}
+/** Says how to correct an option that stands for one of `meant`. Returns undefined if the program may have it there on purpose. */
+function adviceFor(method, options, meant, hasOtherUses) {
+    const rightName = meant.find((option) => optionsByMethod[method].has(option));
+    if (rightName)
+        return options[rightName] === undefined ? `call it ${rightName}` : undefined;
+    // An idempotency key is reported even in an object with other uses, because a repeated call would store duplicates.
+    const isIgnoredKey = method !== "new Client" && meant.includes("idempotencyKey");
+    if (hasOtherUses && !isIgnoredKey)
+        return undefined;
+    const methods = Object.entries(optionsByMethod).filter(([, accepted]) => meant.some((option) => accepted.has(option)));
+    return `remove it, or use a method that takes it: ${methods.map(([name]) => name).join(", ")}`;
+}
+/** Tells whether ignoring an option that stands for one of `meant` would change which records are stored or read. */
+function wouldChangeResult(method, options, meant) {
+    if (!writeMethods.has(method))
+        return meant.some((option) => selectionOptions.includes(option));
+    const hasOwnKey = idempotencyOptions.some((option) => optionsByMethod[method].has(option) && !isUnset(options[option]));
+    return !hasOwnKey && meant.some((option) => idempotencyOptions.includes(option));
 }
 /**
  * Returns a shallow copy of the named options, because a program may change or reuse its objects as soon as a call has

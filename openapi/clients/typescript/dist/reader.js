@@ -11,22 +11,24 @@ import { decode } from "./record.js";
 import { throwIfAborted } from "./runtime/abort.js";
 import { copyWhere, searchQuery } from "./selection.js";
 import { path, pause } from "./server.js";
-import { warnOfNonText } from "./slips.js";
+import { refuseNonText } from "./slips.js";
 /** How long a long poll waits. This is below the idle timeouts that proxies commonly have. */
 export const longPollMs = 20_000;
 export const startText = (from = "earliest") => (typeof from === "object" ? from.toISOString() : String(from));
 export const recordsPath = (topic, partition) => path("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
-/** Yields one page after the other, until the end, or until the reader is cancelled. */
-function pages(server, source, options, lifetime) {
-    return lifetime.run(fetchPages(server, source, options, lifetime.signal), options.signal);
+/**
+ * Yields one page after the other, until the end, or until the reader is cancelled. `describeSource` throws for an invalid argument.
+ * It is called at the first page, so that `lifetime` sees that error like any other.
+ */
+function pages(server, describeSource, options, lifetime) {
+    return lifetime.run(fetchPages(server, describeSource, options, lifetime.signal), options.signal);
 }
-async function* fetchPages(server, source, options, signal) {
+async function* fetchPages(server, describeSource, options, signal) {
+    const source = describeSource();
     const { follow = false, raw } = options;
     const search = searchQuery(options);
-    const limits = follow || search ? await fetchLimits(server, follow ? Infinity : server.deadline(), signal) : undefined;
-    if (search)
-        limits?.require("search", "where and contains");
-    const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
+    const limits = follow ? await fetchLimits(server, Infinity, signal) : undefined;
+    const query = `${search}${raw ? "&values=both" : ""}${follow ? "&untilClosed=true" : ""}`;
     function read(startParameter, waitMs) {
         // The server issues a cursor only at the end of a page. A first page of one record gives the reader a cursor at once.
         const limit = startParameter.startsWith("from=") ? 1 : 1000;
@@ -104,11 +106,12 @@ function copyCommonOptions(given) {
 export function readPartition(server, topic, given) {
     const options = { ...copyCommonOptions(given), ...copyOptions(given, ["partition", "offset"]) };
     const lifetime = new ReaderLifetime("call read again, with the offset after the last record");
+    const { partition = 0, offset = "earliest", raw } = options;
+    function describeSource() {
+        return { topic, url: `${recordsPath(topic, partition)}?`, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
+    }
     async function* records() {
-        const { partition = 0, offset = "earliest", raw } = options;
-        const url = `${recordsPath(topic, partition)}?`;
-        const source = { topic, url, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
-        for await (const page of pages(server, source, options, lifetime)) {
+        for await (const page of pages(server, describeSource, options, lifetime)) {
             for (const record of page.records)
                 yield decode(partition, record, raw);
         }
@@ -147,11 +150,14 @@ export function readTopic(server, topic, given) {
         for (const [partition] of bookmarksIn(page))
             bookmarks.delete(partition);
     }
-    async function* records() {
-        warnOfNonText("key", key);
+    function describeSource() {
+        refuseNonText("key", key);
         const url = `${recordsPath(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent(startText(from))}`;
-        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {
+        return { topic, url, first, cursorsToCheck };
+    }
+    async function* records() {
+        for await (const page of pages(server, describeSource, options, lifetime)) {
             isFirstPage = false;
             for (const [, bookmark] of bookmarksIn(page))
                 bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short

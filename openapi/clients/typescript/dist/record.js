@@ -1,7 +1,6 @@
 // Records and their encoding.
 import { invalid } from "./errors.js";
 import { copyParsed, parse, stringify } from "./json.js";
-import { warnOnce } from "./slips.js";
 export const jsonType = "application/json";
 export function encode(topic, value, options) {
     const { partition, headers, timestamp, contentType } = options;
@@ -26,18 +25,22 @@ export function encode(topic, value, options) {
     const rest = JSON.stringify({
         ...(key instanceof Uint8Array ? { keyBase64: toBase64(key) } : { key }),
         headers: pairs?.map(headerOf),
-        timestamp: timestamp?.getTime(),
+        timestamp: timestamp ? encodeTimestamp(timestamp.getTime()) : undefined,
         contentType,
     });
     return { topic, partition, key, json: `{${valueMember(value)}${rest === "{}" ? "" : ","}${rest.slice(1)}` };
 }
+/** Returns a number, or text for a time in early 1970, whose ten digits the server would refuse as seconds. */
+function encodeTimestamp(millis) {
+    return millis >= 1e9 && millis < 1e10 ? new Date(millis).toISOString() : millis;
+}
 function headerOf(pair) {
     const rule = 'headers must be an object, such as { trace: "abc" }, or a list of pairs, such as [["trace", "abc"]]';
-    if (typeof pair === "string")
-        warnOnce(`a string in place of a header's pair is cut to its first two characters; ${rule}`);
-    else if (!(Symbol.iterator in Object(pair)))
+    if (typeof pair === "string" || !(Symbol.iterator in Object(pair)))
         throw invalid(rule);
     const [name, value] = pair;
+    if (Number.isNaN(value))
+        throw invalid(`the header ${name} is NaN; pass a string`);
     return { name, value };
 }
 function valueMember(value) {

@@ -2,11 +2,11 @@
 //
 // A "place" is the part of a record that a condition looks at: its key, a header, or a field of its JSON value.
 import { invalid } from "./errors.js";
-import { warnOfNonText } from "./slips.js";
+import { refuseNonText } from "./slips.js";
 /** Returns the query parameters of the conditions that are given, each with & in front. */
 export function searchQuery({ where = [], contains }) {
     const query = new URLSearchParams(conditions(where).map((condition) => ["where", condition]));
-    warnOfNonText("contains", contains);
+    refuseNonText("contains", contains);
     if (contains !== undefined)
         query.set("contains", contains);
     return String(query) && `&${query}`;

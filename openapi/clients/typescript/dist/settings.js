@@ -2,13 +2,14 @@
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 import { invalid } from "./errors.js";
 import { kindOf, warnOnce } from "./slips.js";
-/** Like JSON.stringify, but it warns of what becomes {}, such as a Map, and of NaN, which becomes null. */
+/** Like JSON.stringify, but it refuses what becomes {}, such as a Map, and NaN, which becomes null. */
 export function stringifySettings(settings) {
     return JSON.stringify(settings, (name, value) => {
-        if (losesContent(value))
-            warnOnce(`the ${kindOf(value)} in ${name || "place of the settings"} is sent as {}; pass a plain object or an array`);
+        if (losesContent(value)) {
+            throw invalid(`the ${kindOf(value)} in ${name || "place of the settings"} would be sent as {}; pass a plain object or an array`);
+        }
         if (Number.isNaN(value))
-            warnOnce(`the setting ${name} is NaN, so it is sent as null, which stands for its default; pass a number`);
+            throw invalid(`the setting ${name} is NaN; pass a number, or null for its default`);
         return value;
     });
 }

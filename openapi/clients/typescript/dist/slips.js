@@ -1,5 +1,6 @@
-// Guards against programming mistakes that no compiler catches in JavaScript. The client refuses a call that can never have
-// worked. Any other mistake gets one warning, because a running program may depend on the behaviour.
+// Guards against programming mistakes that no compiler catches in JavaScript. The client refuses a call that would give a wrong
+// result. A mistake that may be harmless gets one warning.
+import { invalid } from "./errors.js";
 const warnings = new Set();
 /**
  * Prints a warning only once in a program, even if that creates a client for each request. The message is remembered before it is
@@ -12,7 +13,7 @@ export function warnOnce(message) {
     console.warn(`oncelog: ${message}`);
 }
 /**
- * Converts the name of a topic or another resource to the string that the server gets. `kind` says what is named, for the warning.
+ * Converts the name of a topic or another resource to the string that the server gets. `kind` says what is named, for the error.
  *
  * The client keeps its state by name. Without this conversion, it would keep separate sequence numbers for the topics 17 and "17",
  * and the server would mistake a record of one for a retry of the other.
@@ -21,7 +22,7 @@ export function nameOf(kind, name) {
     if (typeof name === "string")
         return name;
     if (name === undefined || name === null) {
-        warnOnce(`the name of a ${kind} is ${name}, so it is called "${name}"; pass a string, and check that its variable is set`);
+        throw invalid(`the name of a ${kind} is ${name}; check that its variable is set, or pass the text "${name}" if that is its name`);
     }
     return String(name);
 }
@@ -34,12 +35,12 @@ export function numberOption(option, given, fallback) {
     warnOnce(`${option} is ${given}, so the client uses ${fallback}; pass a number`);
     return fallback;
 }
-/** Warns of a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
-export function warnOfNonText(option, given) {
+/** Refuses a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+export function refuseNonText(option, given) {
     const hasNoText = given === null || given?.toString === Uint8Array.prototype.toString || given?.toString === Object.prototype.toString;
     if (!hasNoText || Array.isArray(given))
         return;
-    warnOnce(`the option ${option} is no string (${kindOf(given)}), so it is sent as a text such as "null" or "1,2,3"; pass a string or undefined`);
+    throw invalid(`the option ${option} must be a string or undefined, not ${kindOf(given)}`);
 }
 /** Returns the built-in class of a value, such as "Map". Unlike instanceof, it also works for values from Jest's other realm. */
 export const kindOf = (value) => Object.prototype.toString.call(value).slice(8, -1);

@@ -9,14 +9,16 @@
 import { invalid } from "./errors.js";
 import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
-import { fetchLimits } from "./limits.js";
 import { checkOptions } from "./options.js";
 import { encode, partitionOf, route } from "./record.js";
 import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
-import { warnOfNonText } from "./slips.js";
-/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
-export async function collect(fill, subject) {
+import { nameOf, refuseNonText } from "./slips.js";
+/**
+ * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
+ * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
+ */
+export async function collect(fill, subject, isStoredOnce) {
     const records = [];
     let open = true;
     try {
@@ -24,11 +26,13 @@ export async function collect(fill, subject) {
             send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                checkOptions("tx.send", options, next);
-                records.push(encode(topic, value, options));
+                checkOptions("tx.send", options, next, isStoredOnce);
+                records.push(encode(nameOf("topic", topic), value, options));
             },
         });
-        checkReturned(returned, subject);
+        const promises = checkReturned(returned, subject);
+        if (promises)
+            await promises;
         return { records, returned };
     }
     finally {
@@ -41,8 +45,6 @@ export class Writer {
     #topics;
     #idPool;
     #fence;
-    /** True once the server has said that it knows the parameter keyFrom. */
-    #takesKeyFrom = false;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
@@ -80,7 +82,7 @@ export class Writer {
             throw invalid("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
         const key = options.key ?? undefined; // a stored record without a key has null
-        warnOfNonText("key", key);
+        refuseNonText("key", key);
         if (key !== undefined)
             query.set("key", key);
         if (options.partition !== undefined)
@@ -88,13 +90,8 @@ export class Writer {
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
         const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(stringify).join()}]` };
-        if (options.keyFrom !== undefined) {
+        if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
-            // An older server would ignore the parameter, and store the records without their record keys.
-            if (!this.#takesKeyFrom)
-                (await fetchLimits(this.#server, request.deadline)).require("key-from", "keyFrom");
-            this.#takesKeyFrom = true;
-        }
         const url = `${path("topics", topic, "records")}?${query}`;
         const { partition, offset, count, duplicates, withoutKey } = await this.#server.call("POST", url, request);
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };

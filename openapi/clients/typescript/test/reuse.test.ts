@@ -41,11 +41,13 @@ for (const [type, viewOf] of Object.entries(keyTypes)) {
 
 test("readers keep the options that they were given", async () => {
   const name = await topic("readers", [{ n: 0 }, { n: 1 }, { n: 2 }], { partitions: 2 });
-  const options = { partition: 0, from: new Date(0), where: { "body:/n": ["0"] } };
-  const readers = [client().read(name, options), client().readTopic(name, options)];
-  options.partition = 1;
-  options.from.setFullYear(2200);
-  options.where["body:/n"][0] = "2";
+  const where = { "body:/n": ["0"] };
+  const [ofPartition, ofTopic] = [{ partition: 0, where }, { from: new Date(0), where }];
+  const readers = [client().read(name, ofPartition), client().readTopic(name, ofTopic)];
+
+  ofPartition.partition = 1;
+  ofTopic.from.setFullYear(2200);
+  where["body:/n"][0] = "2";
 
   for (const reader of readers) assert.deepEqual((await all(reader)).map(({ value }) => value), [{ n: 0 }]);
 });

@@ -1,7 +1,8 @@
-// A programmer's slips, as JavaScript lets them pass. Each is refused or gets one warning, and its correct neighbour stays quiet.
+// A programmer's slips, as JavaScript lets them pass. Each is put right, refused or gets one warning. Its correct neighbour stays quiet.
 // The client gives each warning once in a process, so no two tests may cause the same one.
 import assert from "node:assert/strict";
 import { describe, type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type StoredRecord, type Transaction } from "oncelog";
 import { all, harness, stoppable, upTo } from "./harness.js";
 
@@ -32,38 +33,70 @@ function watchWarnings(t: TestContext): (...patterns: RegExp[]) => void {
 
 describe("options that would be ignored", () => {
   const each = { idempotencyKeyFrom: "digest" };
-  const cases: [RegExp, (log: Client, name: string) => unknown][] = [
-    [/ send ignores the option idempotencyKey; .*: append, transaction$/, (log, name) => log.send(name, 1, slip({ idempotencyKey: "a" }))],
-    [/ send ignores the option content_type; call it contentType/, (log, name) => log.send(name, 1, slip({ content_type: "a/b" }))],
-    [/tx.send ignores the option idempotencyKey/, (log, name) => log.transaction((tx) => tx.send(name, 1, slip({ idempotencyKey: "a" })))],
-    [/append ignores the option idempotency_key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ idempotency_key: "a" }))],
-    [/append ignores the String .* \{ idempotencyKey: /, (log, name) => log.append(name, 1, slip("a"))],
-    [/append ignores the Map/, (log, name) => log.append(name, 1, slip(new Map([["idempotencyKey", "a"]])))],
-    [/appendEach ignores the option headers/, (log, name) => log.appendEach(name, [1], slip({ ...each, headers: {} }))],
-    [/transaction ignores the String/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip("a"))],
-    [/read ignores the option start; call it offset/, (log, name) => log.read(name, slip({ start: "latest" }))],
-    [/read ignores the option cursor; .*readTopic/, (log, name) => log.read(name, slip({ cursor: "a" }))],
-    [/readTopic ignores the option offset; call it from/, (log, name) => log.readTopic(name, slip({ offset: -1 }))],
-    [/readTopic ignores the option filter; call it where/, (log, name) => log.readTopic(name, slip({ filter: {} }))],
-    [/readTopic ignores the Date/, (log, name) => log.readTopic(name, slip(new Date()))],
-    [/work ignores the option where/, async (log) => log.work(await closedTopic([]), "c", () => {}, slip({ where: {} }))],
-    [/transform ignores the option retry_delay; call it retryDelayMs/, async (log) => log.transform(await closedTopic([]), "c", () => {}, slip({ retry_delay: 1 }))],
-    [/new Client ignores the option give_up_after/, () => new Client(server.url, slip({ give_up_after: 1 }))],
-    [/listTopics ignores the String/, (log) => log.listTopics(slip("a"))],
-    [/createTicket ignores the option ttl_ms/, (log, name) => log.createTicket(name, slip({ ttl_ms: 1000 }))],
-    [/createDurableTicket ignores the Number/, (log) => log.createDurableTicket("a", slip(1000)).catch(() => {})],
-    [/erase ignores the String/, (log, name) => log.erase(name, 0, [0], slip("a")).catch(() => {})],
-    [/listDeadLetters ignores the option partition/, (log, name) => log.listDeadLetters(name, "c", slip({ partition: 0 })).catch(() => {})],
-    [/dismissAllDeadLetters ignores the option offset/, (log, name) => log.dismissAllDeadLetters(name, "c", slip({ key: "a", offset: 0 })).catch(() => {})],
+  type Case = [RegExp, (log: Client, name: string) => unknown];
+
+  const refused: Case[] = [
+    [/^send has no option idempotencyKey; .*: append, transaction$/, (log, name) => log.send(name, 1, slip({ idempotencyKey: "a" }))],
+    [/tx.send has no option idempotencyKey/, (log, name) => log.transaction((tx) => tx.send(name, 1, slip({ idempotencyKey: "a" })))],
+    [/append has no option idempotency_key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ idempotency_key: "a" }))],
+    [/append takes an object .* \{ idempotencyKey: .* String/, (log, name) => log.append(name, 1, slip("a"))],
+    [/append takes an object .* Map/, (log, name) => log.append(name, 1, slip(new Map([["idempotencyKey", "a"]])))],
+    [/transaction takes an object .* String/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip("a"))],
+    [/read has no option start; call it offset/, (log, name) => log.read(name, slip({ start: "latest" }))],
+    [/read has no option cursor; .*readTopic/, (log, name) => log.read(name, slip({ cursor: "a" }))],
+    [/read has no option key/, (log, name) => log.read(name, slip({ key: "a" }))],
+    [/readTopic has no option offset; call it from/, (log, name) => log.readTopic(name, slip({ offset: -1 }))],
+    [/readTopic has no option filter; call it where/, (log, name) => log.readTopic(name, slip({ filter: {} }))],
+    [/readTopic takes an object .* Date/, (log, name) => log.readTopic(name, slip(new Date()))],
+    [/work has no option where/, async (log) => log.work(await closedTopic([]), "c", () => {}, slip({ where: {} }))],
+    [/work has no option start; call it from/, async (log) => log.work(await closedTopic([]), "c", () => {}, slip({ start: -1 }))],
+    [/listTopics takes an object/, (log) => log.listTopics(slip("a"))],
+    [/createDurableTicket takes an object/, (log) => log.createDurableTicket("a", slip(1000))],
+    [/erase takes an object/, (log, name) => log.erase(name, 0, [0], slip("a"))],
+    [/listDeadLetters has no option partition/, (log, name) => log.listDeadLetters(name, "c", slip({ partition: 0 }))],
+    [/dismissAllDeadLetters has no option offset/, (log, name) => log.dismissAllDeadLetters(name, "c", slip({ key: "a", offset: 0 }))],
   ];
 
-  for (const [pattern, call] of cases) {
+  for (const [message, call] of refused) {
+    test(message.source, async (t) => {
+      const [assertWarnings, name] = [watchWarnings(t), await newTopic()];
+
+      await assert.rejects(async () => call(client(), name), { name: "TypeError", message });
+
+      assert.deepEqual(await values(name), []);
+      assertWarnings();
+    });
+  }
+
+  const once = { idempotencyKey: "a" };
+  const harmless: Case[] = [
+    [/ send ignores the option content_type; call it contentType/, (log, name) => log.send(name, 1, slip({ content_type: "a/b" }))],
+    [/tx.send ignores the option idempotencyKey/, (log, name) => log.transaction((tx) => tx.send(name, 1, slip(once)), once)],
+    [/appendEach ignores the option headers/, (log, name) => log.appendEach(name, [1], slip({ ...each, headers: {} }))],
+    [/appendEach ignores the option idempotencyKey/, (log, name) => log.appendEach(name, [1], slip({ ...each, ...once }))],
+    [/transform ignores the option retry_delay; call it retryDelayMs/, async (log) => log.transform(await closedTopic([]), "c", () => {}, slip({ retry_delay: 1 }))],
+    [/work ignores the option start; call it from/, async (log) => log.work(await closedTopic([]), "c", () => {}, slip({ start: "08:00", port: 3000 }))],
+    [/new Client ignores the option give_up_after/, () => new Client(server.url, slip({ give_up_after: 1 }))],
+    [/createTicket ignores the option ttl_ms/, (log, name) => log.createTicket(name, slip({ ttl_ms: 1000 }))],
+  ];
+
+  for (const [pattern, call] of harmless) {
     test(pattern.source, async (t) => {
       const [assertWarnings, name] = [watchWarnings(t), await newTopic()];
       for (const _ of upTo(2)) await call(client(), name);
       assertWarnings(pattern);
     });
   }
+
+  test("a refused send fails like any other record", async (t) => {
+    const [assertWarnings, name] = [watchWarnings(t), await newTopic()];
+    const log = new Client(server.url, { producer: "refused-option", resume: true });
+
+    await assert.rejects(log.send(name, 1, slip(once)), TypeError);
+    await assert.rejects(log.send(name, 2), { code: "stopped" });
+    await assert.rejects(log.close(), TypeError);
+    assertWarnings(/has stopped/);
+  });
 
   test("a stored record, a program's own fields and unset options are no slips", async (t) => {
     const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic([1])];
@@ -115,8 +148,7 @@ describe("options that would be ignored", () => {
     for (const method of [log.read, log.readTopic]) [name, name].map(slip(method), log);
     assertWarnings();
 
-    await log.append(name, 1, slip(17));
-    assertWarnings(/append ignores the Number/);
+    await assert.rejects(log.append(name, 1, slip(17)), /append takes an object/);
   });
 
   test("a log that sends its lines with the same slip does not loop", async (t) => {
@@ -154,12 +186,16 @@ describe("settings that JSON would lose", () => {
     assertWarnings();
   });
 
-  test("a change warns of an undefined place, of NaN and of Headers, but not of null", async (t) => {
+  test("a change refuses NaN and Headers, warns of an undefined place, and accepts null", async (t) => {
     const assertWarnings = watchWarnings(t);
     const { log, name } = await filteredPush();
 
-    await log.updatePush(name, "shop", { filter: slip({ key: undefined }), rate: Number.NaN, headers: slip(new Headers({ Tenant: "acme" })) });
-    assertWarnings(/ignores key in filter/, /rate is NaN/, /the Headers in headers is sent as \{\}/);
+    await log.updatePush(name, "shop", { filter: slip({ key: undefined }), rate: 5 });
+    assertWarnings(/ignores key in filter/);
+
+    await assert.rejects(log.updatePush(name, "shop", { rate: Number.NaN }), { name: "TypeError", message: /rate is NaN/ });
+    await assert.rejects(log.updatePush(name, "shop", { headers: slip(new Headers({ Tenant: "acme" })) }), /the Headers in headers/);
+    assert.equal((await log.describePush(name, "shop")).rate, 5);
 
     await log.updatePush(name, "shop", { filter: { [place]: null }, rate: null, timeoutMs: undefined });
     assertWarnings();
@@ -167,16 +203,16 @@ describe("settings that JSON would lose", () => {
 });
 
 describe("names, keys and numbers of another type", () => {
-  test("a name that is not set gets a warning", async (t) => {
+  test("a name that is not set is refused", async (t) => {
     const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1])];
 
     await client().work(name, "undefined", () => {});
     assertWarnings();
 
-    await client().work(name, slip(undefined), () => {});
-    await new Client(server.url, { producer: slip(null) }).place(name);
-    await assert.rejects(client().send(slip(undefined), 1), { code: "unknown-topic" });
-    assertWarnings(/name of a consumer is undefined/, /name of a producer is null/, /name of a topic is undefined/);
+    await assert.rejects(client().work(name, slip(undefined), () => {}), /name of a consumer is undefined/);
+    await assert.rejects(client().send(slip(undefined), 1), /name of a topic is undefined/);
+    await assert.rejects(client().transaction((tx) => tx.send(slip(null), 1)), /name of a topic is null/);
+    assert.throws(() => new Client(server.url, { producer: slip(null) }), /name of a producer is null/);
   });
 
   test("replicas with an empty member get names of their own", async () => {
@@ -214,7 +250,7 @@ describe("names, keys and numbers of another type", () => {
     assert.equal((await log.place(name, 0)).nextSeq, 1);
   });
 
-  test("a key that is turned into another text gets a warning", async (t) => {
+  test("a key that would be turned into another text is refused", async (t) => {
     const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
     const appendWith = (key: unknown, id: number) => log.appendEach(name, [{ id }], { idempotencyKeyFrom: "/id", key: slip(key) });
 
@@ -222,21 +258,20 @@ describe("names, keys and numbers of another type", () => {
     assert.deepEqual((await all(log.read(name))).map(({ key }) => key), [null, "17", "anna"]);
     assertWarnings();
 
-    await appendWith(Uint8Array.of(1, 2), 3);
-    assert.deepEqual(await all(log.readTopic(name, { key: slip(null) })), []);
-    await all(log.read(name, { contains: slip(null) }));
-    await log.listDeadLetters(name, "c", { key: slip({}) }).catch(() => {});
-    assertWarnings(/key is no string \(Uint8Array/, /key is no string \(Null/, /contains is no string/, /key is no string \(Object/);
+    await assert.rejects(appendWith(Uint8Array.of(1, 2), 3), /key must be a string or undefined, not Uint8Array/);
+    await assert.rejects(all(log.readTopic(name, { key: slip(null) })), /key must be a string or undefined, not Null/);
+    await assert.rejects(all(log.read(name, { contains: slip(null) })), /contains must be a string/);
+    await assert.rejects(log.listDeadLetters(name, "c", { key: slip({}) }), /key must be a string or undefined, not Object/);
   });
 
-  test("headers that are objects are refused, and those that are strings get a warning", async (t) => {
-    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+  test("headers that are no pairs, or are NaN, are refused", async () => {
+    const [log, name] = [client(), await newTopic()];
 
     await assert.rejects(log.append(name, 1, { headers: slip([{ name: "trace", value: "abc" }]) }), /headers must be an object/);
-    await log.append(name, 2, { headers: slip(["trace", "abc"]) });
+    await assert.rejects(log.append(name, 2, { headers: slip(["trace", "abc"]) }), /headers must be an object/);
+    await assert.rejects(log.append(name, 3, { headers: slip({ attempt: Number.NaN }) }), /header attempt is NaN/);
 
-    assert.deepEqual(await values(name), [2]);
-    assertWarnings(/first two characters; headers must be an object/);
+    assert.deepEqual(await values(name), []);
   });
 
   for (const option of ["retryDelayMs", "leaseMs", "maxRecords"]) {
@@ -275,9 +310,8 @@ describe("what a handler returns", () => {
   let count = 1;
 
   const cases: [kind: "work" | "transform", what: string, Handler, ...warnings: RegExp[]][] = [
-    ["work", "an error", () => new Error("declined"), /returned an error.*throw it/],
-    ["transform", "an error", () => new Error("declined"), /returned an error/],
-    ["work", "a list of promises", () => [Promise.resolve()], /list of promises.*Promise\.all/],
+    ["work", "a list of promises", () => [Promise.resolve()]],
+    ["work", "a report of failures", () => Promise.allSettled([Promise.reject(new Error("noted"))])],
     ["transform", "an object, without taking tx", ({ value }) => ({ value }), unsent],
     ["transform", "a list of texts, without taking tx", async ({ value }) => [`${value}`], unsent],
     ["transform", "a number, without taking tx", ({ value }) => Number(value) * 2, unsent],
@@ -302,6 +336,23 @@ describe("what a handler returns", () => {
     });
   }
 
+  const failures = {
+    "an error": () => new Error("declined"),
+    "a list of promises, one of which fails": () => [Promise.resolve(), sleep(10).then(() => Promise.reject(new Error("declined")))],
+  };
+  for (const kind of ["work", "transform"] as const) {
+    for (const [what, handler] of Object.entries(failures)) {
+      test(`${kind} counts ${what} as a failed attempt`, async (t) => {
+        t.mock.method(console, "warn", () => {});
+        const [name, deadLetterTopic] = [await closedTopic([1, 2]), await newTopic()];
+
+        await client()[kind](name, "c", handler, { ...stoppable(), deadLetterTopic, maxAttempts: 1 });
+
+        assert.deepEqual(await values(deadLetterTopic), [1, 2]);
+      });
+    }
+  }
+
   test("a transform that sends rarely gets no warning", async (t) => {
     const [assertWarnings, name, alerts] = [watchWarnings(t), await closedTopic(upTo(300)), await newTopic()];
 
@@ -321,19 +372,24 @@ describe("what a handler returns", () => {
     });
   }
 
-  test("a transaction warns of an error, but not of another value", async (t) => {
-    const [assertWarnings, log] = [watchWarnings(t), client()];
+  test("a transaction fails with a returned error, awaits a list of promises, and ignores another value", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
 
+    const declined = log.transaction((tx) => {
+      tx.send(name, "never");
+      return new Error("declined");
+    });
+    await assert.rejects(declined, /declined/);
+    await log.transaction((tx) => [sleep(10).then(() => tx.send(name, "late"))]);
     await log.transaction((..._wrapped) => ({ isStoredAlready: true }));
-    assertWarnings();
 
-    await log.transaction(() => new Error("declined"));
-    assertWarnings(/transaction's function has returned an error/);
+    assert.deepEqual(await values(name), ["late"]);
+    assertWarnings();
   });
 });
 
 describe("a reader that is used again", () => {
-  test("loops that share a reader, come after its end, or are cancelled from outside get no warning", async (t) => {
+  test("loops that share a reader, come after its end, or are cancelled from outside do not fail", async (t) => {
     const [assertWarnings, name] = [watchWarnings(t), await newTopic(upTo(9))];
     const shared = client().readTopic(name);
     const shares = await Promise.all(upTo(3).map(() => all(shared)));
@@ -349,17 +405,16 @@ describe("a reader that is used again", () => {
   });
 
   for (const [method, advice] of [["read", /with the offset/], ["readTopic", /with the cursor/]] as const) {
-    test(`${method} warns after a break and after an error`, async (t) => {
-      const assertWarnings = watchWarnings(t);
+    test(`${method} throws after a break and after an error`, async () => {
       const left = client()[method](await newTopic([1, 2]));
       for await (const _ of left) break;
-      const failed = client()[method]("missing");
-      await assert.rejects(all(failed), { code: "unknown-topic" });
-      assertWarnings();
+      await assert.rejects(all(left), new RegExp(`left early.*${advice.source}`));
 
-      await all(left);
-      await all(failed);
-      assertWarnings(new RegExp(`left early.*${advice.source}`), /after an error/);
+      for (const name of ["missing", ""]) {
+        const failed = client()[method](name);
+        await assert.rejects(all(failed), /unknown-topic|must not be empty/);
+        await assert.rejects(all(failed), /cannot continue after an error/);
+      }
     });
   }
 });

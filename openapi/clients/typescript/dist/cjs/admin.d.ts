@@ -74,7 +74,7 @@ export declare class Admin {
     }>;
     /** Makes a topic accept a sender's signed webhooks at /hooks/TOPIC. It replaces all earlier settings. */
     setSource(topic: string, settings: SourceSettings): Promise<Schemas["Source"]>;
-    /** Changes some settings of a topic's source, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a topic's source, and keeps the others. */
     updateSource(topic: string, changes: SourceChanges): Promise<Schemas["Source"]>;
     /** Returns the settings of a topic's source, and its last refusals. */
     describeSource(topic: string): Promise<Schemas["Source"]>;
@@ -84,7 +84,7 @@ export declare class Admin {
     findEvent(topic: string, eventId: string): Promise<Schemas["KeyResponse"]>;
     /** Makes the server post a consumer's records to a URL. It replaces all earlier settings, but keeps a pause. */
     setPush(topic: string, consumer: string, settings: PushSettings): Promise<Schemas["Push"]>;
-    /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a push, and keeps the others. */
     updatePush(topic: string, consumer: string, changes: PushChanges): Promise<Schemas["Push"]>;
     /** Returns the settings of a push, its progress and its last attempts. */
     describePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
@@ -94,10 +94,7 @@ export declare class Admin {
     resumePush(topic: string, consumer: string): Promise<Schemas["Push"]>;
     /** Ends a push. The consumer keeps its positions. */
     deletePush(topic: string, consumer: string): Promise<void>;
-    /**
-     * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
-     * For older servers, see docs/upgrade.md.
-     */
+    /** Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait. */
     setScheduled(topic: string, consumer: string, scheduled: boolean): Promise<Schemas["Consumer"]>;
     /**
      * Returns a consumer's open dead letters in `items`, or only those with the record key `key`. `topic` is the topic that the

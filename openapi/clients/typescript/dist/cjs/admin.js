@@ -92,7 +92,7 @@ class Admin {
     async setSource(topic, settings) {
         return this.#call("PUT", (0, server_js_1.path)("topics", topic, "source"), "preset", settings);
     }
-    /** Changes some settings of a topic's source, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a topic's source, and keeps the others. */
     async updateSource(topic, changes) {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "source"), "preset", changes);
     }
@@ -113,7 +113,7 @@ class Admin {
         (0, settings_js_1.checkFilter)(settings.filter, { isChange: false });
         return this.#call("PUT", pushPath(topic, consumer), "target", { ...settings, from: (0, reader_js_1.startText)(settings.from) });
     }
-    /** Changes some settings of a push, and keeps the others. For older servers, see docs/upgrade.md. */
+    /** Changes some settings of a push, and keeps the others. */
     async updatePush(topic, consumer, changes) {
         (0, settings_js_1.checkFilter)(changes?.filter, { isChange: true });
         return this.#call("PATCH", pushPath(topic, consumer), "target", changes);
@@ -134,10 +134,7 @@ class Admin {
     async deletePush(topic, consumer) {
         await this.#delete(pushPath(topic, consumer), "unknown-push");
     }
-    /**
-     * Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait.
-     * For older servers, see docs/upgrade.md.
-     */
+    /** Says whether a consumer's workers run only now and then. If so, the status page does not report that its records wait. */
     async setScheduled(topic, consumer, scheduled) {
         return this.#call("PATCH", (0, server_js_1.path)("topics", topic, "consumers", consumer), "partitions", { scheduled });
     }
@@ -148,7 +145,7 @@ class Admin {
     async listDeadLetters(topic, consumer, options = {}) {
         (0, options_js_1.checkOptions)("listDeadLetters", options);
         const { key } = options;
-        (0, slips_js_1.warnOfNonText)("key", key);
+        (0, slips_js_1.refuseNonText)("key", key);
         return this.#allPages(deadLettersPath(topic, consumer), key === undefined ? {} : { key });
     }
     /** Makes a push post a record once more, under its original id. If `result` is "accepted", its dead letter is closed. */

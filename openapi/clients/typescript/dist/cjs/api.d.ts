@@ -2068,6 +2068,8 @@ export interface components {
              * @example true
              */
             complete: boolean;
+            /** @description How far the server has read the dead-letter topic; absent if the consumer has none. Pass it as `until` to dismiss only the dead letters that this response counts. */
+            cursor?: string;
             /**
              * @description The topic in which the dead letters are stored; null if the consumer has none.
              * @example payments-failed
@@ -2102,6 +2104,8 @@ export interface components {
              * @example 0
              */
             partition?: number;
+            /** @description The cursor of a list of dead letters. Dead letters that were stored after it stay open. */
+            until?: string;
         };
         /** @description DismissResponse is the result of dismissing dead letters. */
         DismissResponse: {
@@ -2432,7 +2436,7 @@ export interface components {
             maxBodyBytes: number;
             /**
              * Format: int64
-             * @description The maximum number of ranges of offsets processed out of order (the done field of a commit) that a consumer can store per partition. Servers before 0.8 omit this field, and accept 500.
+             * @description The maximum number of ranges of offsets processed out of order (the done field of a commit) that a consumer can store per partition.
              * @example 10000
              */
             maxDoneRanges?: number;
@@ -4130,6 +4134,11 @@ export interface components {
              */
             erased?: boolean;
             /**
+             * @description The ID that the sender of a webhook gave the event. Absent for other records, and if the stored record does not contain it.
+             * @example evt_2
+             */
+            eventId?: string;
+            /**
              * Format: int64
              * @description The record's offset.
              * @example 23
@@ -4218,7 +4227,7 @@ export interface components {
              * @example false
              */
             filtered: boolean;
-            /** @description The record's newest dead letter, open or closed; null if it has none. The target's response body (the answer field) is shown only to callers with the admin scope. */
+            /** @description The record's newest dead letter, open or closed; null if it has none. The target's response body (the answer field) is shown here only to callers with the admin scope, but every reader of the dead-letter topic sees it in the header oncelog-answer. */
             letter: {
                 /**
                  * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter.
@@ -4271,7 +4280,7 @@ export interface components {
              */
             name: string;
             /**
-             * @description How the consumer finished with the record. Present only if state is `passed` or `resent`. `delivered`: the push's target accepted the record. `handled`: a worker committed it. `skipped`: a seek moved past it, the consumer started after it, or it was trimmed first. `filtered`: the push's filter excluded it. `unknown`: the server cannot tell, for example for records consumed before release 0.8.
+             * @description How the consumer finished with the record. Present only if state is `passed`, or if a push has resent the record. `delivered`: the push's target accepted the record. `handled`: a worker committed it. `skipped`: a seek moved past it, the consumer started after it, or it was trimmed first. `filtered`: the push's filter excluded it. `unknown`: the server cannot tell, for example for records consumed before release 0.8.
              * @example delivered
              * @enum {string}
              */
@@ -4281,6 +4290,11 @@ export interface components {
              * @example true
              */
             push: boolean;
+            /**
+             * @description If a worker's dead letter was retried, the topic to which its record was copied. Absent if the server does not know that topic.
+             * @example orders-billing-retry
+             */
+            retriedTo?: string;
             /**
              * @description The record's delivery state, which is the first of these values that applies. `failing`: this server is retrying the delivery. `dead-letter`: the record has an open dead letter. `waiting`: the consumer has not finished the record yet. `unknown`: the server has not read all dead letters, or the record was erased and no delivery is known. `resent` or `dismissed`: the record's dead letter was resolved in that way. `passed`: the consumer has moved past the record, and the outcome field says how.
              * @example dead-letter
@@ -11505,10 +11519,12 @@ export interface operations {
                      *           "name": "shop",
                      *           "outcome": "delivered",
                      *           "push": true,
+                     *           "retriedTo": "orders-billing-retry",
                      *           "state": "dead-letter"
                      *         }
                      *       ],
                      *       "erased": false,
+                     *       "eventId": "evt_2",
                      *       "offset": 23,
                      *       "partition": 0,
                      *       "stored": true,

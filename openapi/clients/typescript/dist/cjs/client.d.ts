@@ -71,8 +71,9 @@ export declare class Client extends Admin {
     readTopic<T = unknown>(topic: string, options?: ReadTopicOptions): TopicReader<T>;
     /**
      * Calls `handler` for each record that the consumer has not done yet, until the `signal`, or else Ctrl-C, or the end
-     * of a closed topic. A record is done when the handler returns. If it throws, it is called again later, and the
-     * partition waits, or with `concurrency` only the record's key. After a crash, the last records may come again.
+     * of a closed topic. A record is done when the handler returns, and is committed once this client's writes so far have
+     * ended. If the handler throws or returns an error, it is called again later, and the partition waits, or with
+     * `concurrency` only the record's key. After a crash, the last records may come again.
      * If the handler keeps failing because its producer is fenced or has stopped, this rejects with the handler's error.
      */
     work<T = unknown>(topic: string, consumer: string, handler: (record: StoredRecord<T>) => unknown, options?: WorkOptions): Promise<void>;

@@ -10,7 +10,7 @@ const errors_js_1 = require("./errors.js");
 const server_js_1 = require("./server.js");
 /** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
-const headerIsLost = "the server is older than 0.17, or a proxy drops or does not allow the header Producer-Fence";
+const headerIsLost = "the storage engine cannot check that, or a proxy drops or does not allow the header Producer-Fence";
 /** Only web pages and their web workers have an origin. */
 const isInBrowser = () => "origin" in globalThis;
 /** Tells whether an error comes from an HTTP response, as opposed to a network failure or a timeout. */
@@ -55,8 +55,7 @@ class NameFence {
         }
     }
     /**
-     * Tells whether requests may carry the header. A browser sends nothing at all if the CORS preflight of an old server, or of a
-     * proxy, does not allow it.
+     * Tells whether requests may carry the header. A browser sends nothing at all if the CORS preflight of a proxy does not allow it.
      */
     async #canSendHeader(topic) {
         if (!isInBrowser())

@@ -15,8 +15,8 @@ export interface Limits {
     maxDoneRanges: number | undefined;
     /** Tells whether a topic is under one of the server's stream prefixes. Such a topic is created by its first append. */
     isStream(topic: string): boolean;
-    /** Throws "unsupported" unless the server has the capability that a feature needs. `release` is the first release that has it. */
-    require(capability: string, feature: string, release?: string): void;
+    /** Throws "unsupported" unless the server has the capability that a feature needs. */
+    require(capability: string, feature: string): void;
     /** Returns the number of partitions with which an append creates a missing topic; 0 if it does not. */
     newPartitions(topic: string): number;
 }

@@ -16,13 +16,14 @@ declare const optionsByMethod: {
     listDeadLetters: Set<string>;
     dismissAllDeadLetters: Set<string>;
 };
+type Method = keyof typeof optionsByMethod;
 /**
- * Warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
+ * Refuses or warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
  *
- * `next` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and `options`
- * is only an index.
+ * `nextArgument` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and
+ * `options` is only an index. `isStoredOnce` says that a write is part of a transaction whose repeat stores nothing.
  */
-export declare function checkOptions(method: keyof typeof optionsByMethod, options: unknown, next?: unknown): void;
+export declare function checkOptions(method: Method, options: unknown, nextArgument?: unknown, isStoredOnce?: boolean): void;
 /**
  * Returns a shallow copy of the named options, because a program may change or reuse its objects as soon as a call has
  * returned. Unlike a spread, it includes inherited ones, such as the methods of a class.

@@ -23,17 +23,19 @@ const startText = (from = "earliest") => (typeof from === "object" ? from.toISOS
 exports.startText = startText;
 const recordsPath = (topic, partition) => (0, server_js_1.path)("topics", topic, ...(partition === undefined ? [] : ["partitions", partition]), "records");
 exports.recordsPath = recordsPath;
-/** Yields one page after the other, until the end, or until the reader is cancelled. */
-function pages(server, source, options, lifetime) {
-    return lifetime.run(fetchPages(server, source, options, lifetime.signal), options.signal);
+/**
+ * Yields one page after the other, until the end, or until the reader is cancelled. `describeSource` throws for an invalid argument.
+ * It is called at the first page, so that `lifetime` sees that error like any other.
+ */
+function pages(server, describeSource, options, lifetime) {
+    return lifetime.run(fetchPages(server, describeSource, options, lifetime.signal), options.signal);
 }
-async function* fetchPages(server, source, options, signal) {
+async function* fetchPages(server, describeSource, options, signal) {
+    const source = describeSource();
     const { follow = false, raw } = options;
     const search = (0, selection_js_1.searchQuery)(options);
-    const limits = follow || search ? await (0, limits_js_1.fetchLimits)(server, follow ? Infinity : server.deadline(), signal) : undefined;
-    if (search)
-        limits?.require("search", "where and contains");
-    const query = `${search}${raw ? "&values=both" : ""}${follow && limits?.closesTopics ? "&untilClosed=true" : ""}`;
+    const limits = follow ? await (0, limits_js_1.fetchLimits)(server, Infinity, signal) : undefined;
+    const query = `${search}${raw ? "&values=both" : ""}${follow ? "&untilClosed=true" : ""}`;
     function read(startParameter, waitMs) {
         // The server issues a cursor only at the end of a page. A first page of one record gives the reader a cursor at once.
         const limit = startParameter.startsWith("from=") ? 1 : 1000;
@@ -111,11 +113,12 @@ function copyCommonOptions(given) {
 function readPartition(server, topic, given) {
     const options = { ...copyCommonOptions(given), ...(0, options_js_1.copyOptions)(given, ["partition", "offset"]) };
     const lifetime = new lifetime_js_1.ReaderLifetime("call read again, with the offset after the last record");
+    const { partition = 0, offset = "earliest", raw } = options;
+    function describeSource() {
+        return { topic, url: `${(0, exports.recordsPath)(topic, partition)}?`, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
+    }
     async function* records() {
-        const { partition = 0, offset = "earliest", raw } = options;
-        const url = `${(0, exports.recordsPath)(topic, partition)}?`;
-        const source = { topic, url, first: `offset=${offset}`, expectsOnePartition: options.partition === undefined };
-        for await (const page of pages(server, source, options, lifetime)) {
+        for await (const page of pages(server, describeSource, options, lifetime)) {
             for (const record of page.records)
                 yield (0, record_js_1.decode)(partition, record, raw);
         }
@@ -154,11 +157,14 @@ function readTopic(server, topic, given) {
         for (const [partition] of bookmarksIn(page))
             bookmarks.delete(partition);
     }
-    async function* records() {
-        (0, slips_js_1.warnOfNonText)("key", key);
+    function describeSource() {
+        (0, slips_js_1.refuseNonText)("key", key);
         const url = `${(0, exports.recordsPath)(topic)}?${key === undefined ? "" : `key=${encodeURIComponent(key)}&`}`;
         const first = cursor ? `cursor=${encodeURIComponent(position.start)}` : `from=${encodeURIComponent((0, exports.startText)(from))}`;
-        for await (const page of pages(server, { topic, url, first, cursorsToCheck }, options, lifetime)) {
+        return { topic, url, first, cursorsToCheck };
+    }
+    async function* records() {
+        for await (const page of pages(server, describeSource, options, lifetime)) {
             isFirstPage = false;
             for (const [, bookmark] of bookmarksIn(page))
                 bookmark.pageEnd = page.cursor; // sharing one end keeps the cursor short

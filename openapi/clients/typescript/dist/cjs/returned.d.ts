@@ -1,4 +1,7 @@
-/** Throws or warns if a function has returned although its work has failed, or is not finished. `subject` names it. */
-export declare function checkReturned(returned: unknown, subject: string): void;
+/**
+ * Throws an error that a function has returned. If it has returned a list of promises, this returns one promise for all of them, which
+ * the caller must await. `subject` names the function.
+ */
+export declare function checkReturned(returned: unknown, subject: string): Promise<unknown> | undefined;
 /** Warns if a transform's handler that takes no transaction has returned something that looks like a result. */
 export declare function warnOfReturnedResult(returned: unknown, subject: string): void;

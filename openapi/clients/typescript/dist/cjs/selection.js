@@ -10,7 +10,7 @@ const slips_js_1 = require("./slips.js");
 /** Returns the query parameters of the conditions that are given, each with & in front. */
 function searchQuery({ where = [], contains }) {
     const query = new URLSearchParams(conditions(where).map((condition) => ["where", condition]));
-    (0, slips_js_1.warnOfNonText)("contains", contains);
+    (0, slips_js_1.refuseNonText)("contains", contains);
     if (contains !== undefined)
         query.set("contains", contains);
     return String(query) && `&${query}`;

@@ -39,7 +39,7 @@ export interface Request {
     upload?: boolean;
     /** The value of the header Prefer. */
     prefer?: string;
-    /** Sent as a header, because an older gateway ignores that, but would refuse the field. */
+    /** Sent as the header Producer-Bookmark. */
     bookmark?: string | undefined;
     fence?: FenceHeader | undefined;
     /** As `headerValue` returns it. */

@@ -1,4 +1,4 @@
-/** Like JSON.stringify, but it warns of what becomes {}, such as a Map, and of NaN, which becomes null. */
+/** Like JSON.stringify, but it refuses what becomes {}, such as a Map, and NaN, which becomes null. */
 export declare function stringifySettings(settings: object): string;
 /**
  * Throws if JSON would lose a condition of a push's filter. In `updatePush` (`isChange`), an undefined condition only gets a

@@ -6,13 +6,14 @@ exports.checkFilter = checkFilter;
 // JSON.stringify has dropped. A push that loses its filter that way would post every record.
 const errors_js_1 = require("./errors.js");
 const slips_js_1 = require("./slips.js");
-/** Like JSON.stringify, but it warns of what becomes {}, such as a Map, and of NaN, which becomes null. */
+/** Like JSON.stringify, but it refuses what becomes {}, such as a Map, and NaN, which becomes null. */
 function stringifySettings(settings) {
     return JSON.stringify(settings, (name, value) => {
-        if (losesContent(value))
-            (0, slips_js_1.warnOnce)(`the ${(0, slips_js_1.kindOf)(value)} in ${name || "place of the settings"} is sent as {}; pass a plain object or an array`);
+        if (losesContent(value)) {
+            throw (0, errors_js_1.invalid)(`the ${(0, slips_js_1.kindOf)(value)} in ${name || "place of the settings"} would be sent as {}; pass a plain object or an array`);
+        }
         if (Number.isNaN(value))
-            (0, slips_js_1.warnOnce)(`the setting ${name} is NaN, so it is sent as null, which stands for its default; pass a number`);
+            throw (0, errors_js_1.invalid)(`the setting ${name} is NaN; pass a number, or null for its default`);
         return value;
     });
 }

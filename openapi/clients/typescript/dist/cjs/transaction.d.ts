@@ -35,8 +35,11 @@ export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
     send(topic: string, value: unknown, options?: SendOptions): void;
 }
-/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
-export declare function collect(fill: (tx: Transaction) => unknown, subject: string): Promise<{
+/**
+ * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
+ * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
+ */
+export declare function collect(fill: (tx: Transaction) => unknown, subject: string, isStoredOnce: boolean): Promise<{
     records: Outgoing[];
     returned: unknown;
 }>;

@@ -14,14 +14,16 @@ exports.sendableKey = sendableKey;
 const errors_js_1 = require("./errors.js");
 const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
-const limits_js_1 = require("./limits.js");
 const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
 const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
 const slips_js_1 = require("./slips.js");
-/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings. */
-async function collect(fill, subject) {
+/**
+ * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
+ * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
+ */
+async function collect(fill, subject, isStoredOnce) {
     const records = [];
     let open = true;
     try {
@@ -29,11 +31,13 @@ async function collect(fill, subject) {
             send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                (0, options_js_1.checkOptions)("tx.send", options, next);
-                records.push((0, record_js_1.encode)(topic, value, options));
+                (0, options_js_1.checkOptions)("tx.send", options, next, isStoredOnce);
+                records.push((0, record_js_1.encode)((0, slips_js_1.nameOf)("topic", topic), value, options));
             },
         });
-        (0, returned_js_1.checkReturned)(returned, subject);
+        const promises = (0, returned_js_1.checkReturned)(returned, subject);
+        if (promises)
+            await promises;
         return { records, returned };
     }
     finally {
@@ -46,8 +50,6 @@ class Writer {
     #topics;
     #idPool;
     #fence;
-    /** True once the server has said that it knows the parameter keyFrom. */
-    #takesKeyFrom = false;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
@@ -85,7 +87,7 @@ class Writer {
             throw (0, errors_js_1.invalid)("the values must be a list, not a string or bytes");
         const query = new URLSearchParams(keySelectors(options.idempotencyKeyFrom).map((selector) => ["idempotencyKeyFrom", selector]));
         const key = options.key ?? undefined; // a stored record without a key has null
-        (0, slips_js_1.warnOfNonText)("key", key);
+        (0, slips_js_1.refuseNonText)("key", key);
         if (key !== undefined)
             query.set("key", key);
         if (options.partition !== undefined)
@@ -93,13 +95,8 @@ class Writer {
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
         const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(json_js_1.stringify).join()}]` };
-        if (options.keyFrom !== undefined) {
+        if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
-            // An older server would ignore the parameter, and store the records without their record keys.
-            if (!this.#takesKeyFrom)
-                (await (0, limits_js_1.fetchLimits)(this.#server, request.deadline)).require("key-from", "keyFrom");
-            this.#takesKeyFrom = true;
-        }
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
         const { partition, offset, count, duplicates, withoutKey } = await this.#server.call("POST", url, request);
         return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };

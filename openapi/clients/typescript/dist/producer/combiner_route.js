@@ -4,7 +4,7 @@
 // A proxy may refuse the route although the server offers it. The proxy's response does not prove that nothing was stored. A batch
 // that may be stored must keep its sequence numbers, so it would fail if it needed new ones, as it does after its topic was
 // recreated. Records therefore use the route only after a probe, which is a request without records, has reached the server.
-import { hasCode, OncelogError } from "../errors.js";
+import { OncelogError } from "../errors.js";
 const firstPauseMs = 1_000;
 const maxPauseMs = 300_000;
 /** If combining still works this long after a pause, the next pause is short again. */
@@ -42,7 +42,7 @@ export class AppendsRoute {
         const result = await this.#server.attempt("POST", "/appends", request);
         clearInterval(timer);
         this.#isProbing = false;
-        this.#isReachable = "answer" in result || hasCode(result.error, "invalid-argument"); // release 0.14 refuses the empty list
+        this.#isReachable = "answer" in result;
         if (!this.#isReachable)
             this.#pause();
     }

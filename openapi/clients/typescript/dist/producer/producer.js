@@ -55,11 +55,7 @@ export class Producer {
             pending = this.#buffer.add(encode(topic, value, options));
         }
         catch (error) {
-            // Otherwise the next record would get this one's sequence number, and the count of stored records would be wrong.
-            if (this.#countsRecords || (this.#ids.name && hasCode(error, "blocked")))
-                this.#stop(error);
-            this.#buffer.noteError(topic, error);
-            return Promise.reject(error);
+            return this.refuse(topic, error);
         }
         const earlier = this.#unrouted.get(topic);
         const metadata = (this.#skipper ?? this.#topics).peek(topic);
@@ -70,6 +66,14 @@ export class Producer {
         else
             void this.#routeLater(topic, [pending]);
         return pending.result;
+    }
+    /** Fails a record that has not reached the buffer. */
+    refuse(topic, error) {
+        // Otherwise the next record would get this one's sequence number, and the count of stored records would be wrong.
+        if (this.#countsRecords || (this.#ids.name && hasCode(error, "blocked")))
+            this.#stop(error);
+        this.#buffer.noteError(topic, error);
+        return Promise.reject(error);
     }
     /** Refuses all further records. */
     #stop(failure) {

@@ -6,7 +6,7 @@
 //
 // A "bookmark" is a short text that the server stores for the producer in each partition (bookmark.ts). It also records the
 // "routing", which is the rule that maps keys to partitions, because all runs must send a key to the same partition.
-import { hasAnyCode, OncelogError } from "../errors.js";
+import { hasCode, OncelogError } from "../errors.js";
 import { partitionOf } from "../record.js";
 import { onExit } from "../runtime/process.js";
 import { path } from "../server.js";
@@ -177,10 +177,10 @@ export class RecordSkipper {
             return items;
         }
         catch (error) {
-            if (!hasAnyCode(error, ["not-found", "unsupported"]))
+            if (!hasCode(error, "unsupported"))
                 throw error;
             if (this.#checked)
-                throw uncheckable("the server does not store bookmarks, which needs oncelog 0.12 or newer");
+                throw uncheckable("the server does not store bookmarks");
             return [];
         }
     }

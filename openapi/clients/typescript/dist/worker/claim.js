@@ -10,7 +10,7 @@ import { isProcess } from "../runtime/process.js";
 import { path } from "../server.js";
 import { ClaimPolicy, fewPartitions } from "./claim_policy.js";
 import { Condition } from "./condition.js";
-import { generationsOf, MemberNames, refusesReleaseField } from "./members.js";
+import { generationsOf, MemberNames } from "./members.js";
 /** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 export const claimWaitMs = 5_000;
 /** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
@@ -22,7 +22,7 @@ export class PartitionLease {
     partition;
     /**
      * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone and
-     * other records now have their offsets. Servers before 0.8 return no cursor, so the worker does not keep their idle partitions.
+     * other records now have their offsets.
      */
     cursor;
     member;
@@ -70,9 +70,9 @@ export class Claims {
     #from;
     /**
      * True if the server may have stray leases: leases under the worker's name that the worker does not know of. They can be left
-     * from an earlier run, or from before an outage.
+     * from before an outage or a rollback.
      */
-    #mayHaveStrays;
+    #mayHaveStrays = false;
     #closed = new AbortController();
     constructor(job, name) {
         this.#job = job;
@@ -81,10 +81,9 @@ export class Claims {
         this.#memberNames = new MemberNames(job, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = path("topics", job.topic, "consumers", job.consumer);
         this.#from = job.claim.from;
-        this.#mayHaveStrays = job.isNamed;
     }
     /**
-     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile with a server before 0.15, where
+     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile without `release`, because
      * each claim leases only one partition.
      */
     get keepsIdle() {
@@ -93,10 +92,6 @@ export class Claims {
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim() {
         return this.#job.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
-    }
-    /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
-    blocksOthers(lease) {
-        return lease.sharesMember && !this.#job.releasesByGeneration;
     }
     /** Releases all partitions. No claim may be in flight. */
     async close() {
@@ -114,7 +109,7 @@ export class Claims {
         const { stop } = this.#job;
         if (this.#mayHaveStrays)
             await this.#findStrays();
-        // Wait until no renewal is overdue. A gateway, or a server before 0.10, cannot be told which leases to keep, so the claim
+        // Wait until no renewal is overdue. A gateway cannot be told which leases to keep, so the claim
         // would take over the worker's own expired leases.
         const unlisten = onAbort(stop, () => this.#condition.notify());
         await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
@@ -137,9 +132,7 @@ export class Claims {
         }
         catch (error) {
             this.#memberNames.releaseName(member); // the server may have granted leases despite the error
-            if (release.length > 0 && refusesReleaseField(error))
-                this.#job.releasesByGeneration = false;
-            else if (!stop.aborted)
+            if (!stop.aborted)
                 throw error;
             return [];
         }

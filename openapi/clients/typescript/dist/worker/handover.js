@@ -4,7 +4,14 @@ const timeSliceMs = 10_000;
 const shortestDrainMs = 1_000;
 /** How many recent calls are used for the median duration of a call. */
 const sampleSize = 32;
-const newTimeSlice = () => ({ end: performance.now() + timeSliceMs, askAt: 0 });
+/** Tells whether a time slice has a drain that was cancelled, has taken too long, or is no longer needed. */
+function hasFailedDrain(partition, { drain }, hasOtherWork) {
+    if (!drain)
+        return false;
+    if (!partition.draining || performance.now() > drain.deadline)
+        return true;
+    return drain.reason === "held partition" && !hasOtherWork();
+}
 export class Handover {
     #claims;
     #slices = new WeakMap();
@@ -13,6 +20,7 @@ export class Handover {
     constructor(claims) {
         this.#claims = claims;
     }
+    /** Notes how long a call of the handler has taken. */
     noteCall(ms) {
         this.#durations[this.#calls++ % sampleSize] = ms;
     }
@@ -22,27 +30,38 @@ export class Handover {
      */
     review(partition, held, canSpare) {
         const slice = this.#slices.get(partition);
-        const now = performance.now();
         const hasOtherWork = () => held.some((other) => other !== partition && other.active);
-        const { drain } = slice ?? {};
-        // A new time slice begins if the partition is new or idle, or if its drain was cancelled, took too long, or is pointless now.
-        if (!slice || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
-            this.#slices.set(partition, newTimeSlice());
-            partition.drain(false);
-        }
-        else if ((now < slice.end && !canSpare) || !this.#mayDrain(partition))
+        if (!slice || partition.idle || hasFailedDrain(partition, slice, hasOtherWork)) {
+            this.#beginTimeSlice(partition);
             return;
-        else if (hasOtherWork())
-            this.#drain(partition, slice, true);
-        else if (now >= slice.askAt) {
-            slice.askAt = now + timeSliceMs;
-            this.#claims
-                .isWorkLeft()
-                .then((isLeft) => isLeft && this.#slices.get(partition) === slice && this.#mayDrain(partition) && this.#drain(partition, slice, false));
         }
+        const hasHadItsTime = canSpare || performance.now() >= slice.end;
+        if (!hasHadItsTime || !this.#mayDrain(partition))
+            return;
+        if (hasOtherWork())
+            this.#drain(partition, slice, "held partition");
+        else
+            void this.#drainIfWorkIsUnclaimed(partition, slice);
     }
-    #drain(partition, slice, forHeld) {
-        slice.drain = { end: performance.now() + this.#drainMs(), forHeld };
+    /** Gives a partition a new time slice, which also cancels its drain. */
+    #beginTimeSlice(partition) {
+        this.#slices.set(partition, { end: performance.now() + timeSliceMs, askAt: 0 });
+        partition.drain(false);
+    }
+    /** Drains a partition if the server says that another one has records but no worker. It asks at most once per `timeSliceMs`. */
+    async #drainIfWorkIsUnclaimed(partition, slice) {
+        const now = performance.now();
+        if (now < slice.askAt)
+            return;
+        slice.askAt = now + timeSliceMs;
+        if (!(await this.#claims.isWorkLeft()))
+            return;
+        const isSameSlice = this.#slices.get(partition) === slice;
+        if (isSameSlice && this.#mayDrain(partition))
+            this.#drain(partition, slice, "unclaimed partition");
+    }
+    #drain(partition, slice, reason) {
+        slice.drain = { deadline: performance.now() + this.#drainMs(), reason };
         partition.drain(true);
     }
     /**
@@ -54,8 +73,10 @@ export class Handover {
      *   read them all again.
      */
     #mayDrain(partition) {
+        if (!partition.active || partition.window.failing > 0 || partition.readsPastRun)
+            return false;
         const slowSince = performance.now() - this.#drainMs();
-        return partition.active && partition.window.failing === 0 && !partition.readsPastRun && [...partition.calls].every(({ began }) => began > slowSince);
+        return [...partition.calls].every(({ began }) => began > slowSince);
     }
     /** Returns how long a drain may take, which is twice the median duration of a call, but at least `shortestDrainMs`. */
     #drainMs() {

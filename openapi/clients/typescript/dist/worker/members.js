@@ -1,23 +1,6 @@
-// Chooses the member names under which a worker claims partitions, and releases the leases that it no longer wants. `Claims`
-// (claim.ts) uses it, and sends the requests.
-//
-// The server knows each lease by its "member", the name in the claim that got it, and by its "generation", a number that the
-// server assigns. A claim ends all earlier leases of its member. So a worker has several names, such as "worker.0" and
-// "worker.1", and uses one again only when it has finished with all of that name's leases.
-//
-// There are two ways to release. A single lease is released by listing its generation in a claim's field `release`. All leases of
-// a name are released by any claim under that name. The worker does the latter if the name may have leases that it does not know
-// of, or if the server cannot release by generation.
-import { OncelogError } from "../errors.js";
 const maxReleasesPerRequest = 1_024;
 const retryDelayMs = 1_000;
 export const generationsOf = (leases) => leases.map(({ generation }) => generation);
-/**
- * Tells whether the server has refused a claim's field `release`, as servers before oncelog 0.15 do. A worker can meet one after
- * a downgrade, or among gateways of different versions.
- */
-export const refusesReleaseField = (error) => error instanceof OncelogError &&
-    (error.problem?.errors?.some(({ pointer }) => pointer === "/release") || (error.code === "unsupported" && /\brelease\b/.test(error.message)));
 export class MemberNames {
     #job;
     #workerName;
@@ -30,7 +13,6 @@ export class MemberNames {
     #releasing = new Map();
     /** The members whose claim is in flight. */
     #claiming = new Set();
-    #hasClaimed = false;
     #isReleaseScheduled = false;
     #retryTimer;
     constructor(job, workerName, held, send) {
@@ -44,7 +26,6 @@ export class MemberNames {
         const member = this.#releasableNames()[0] ?? this.#unusedName("");
         this.#namesToRelease.delete(member);
         this.#claiming.add(member);
-        this.#hasClaimed = true;
         const release = this.#leasesToRelease.splice(0, maxReleasesPerRequest);
         this.#releaseNow();
         return { member, release };
@@ -79,14 +60,8 @@ export class MemberNames {
             this.releaseName(holder);
             // A name is released only once it is unused, and a failing record can keep it in use forever. So release the lease by its
             // generation too.
-            if (this.#hasClaimed)
-                this.#leasesToRelease.push({ member: holder, generation });
+            this.#leasesToRelease.push({ member: holder, generation });
         }
-        // Stray leases before the first claim belong to an earlier process, and one of their records may have crashed it. The server
-        // splits up such partitions among later claims, so that the record cannot block all of them again. It does so only if their
-        // name is released by a request of its own, and not by a claim for new partitions.
-        if (!this.#hasClaimed)
-            this.#releaseNow();
     }
     /** Sends the pending releases without waiting for a claim. Leases that end at the same moment share a request. */
     flush() {
@@ -125,10 +100,6 @@ export class MemberNames {
             if (!("error" in attempt))
                 return;
             requeue();
-            if (fields.release && refusesReleaseField(attempt.error)) {
-                this.#job.releasesByGeneration = false;
-                return this.#releaseNow();
-            }
             this.#retryTimer ??= setTimeout(() => {
                 this.#retryTimer = undefined;
                 this.#releaseNow();
@@ -136,7 +107,7 @@ export class MemberNames {
         });
         this.#releasing.set(fields.member, released);
     }
-    /** Returns the names that can be released now. For an older server, it first replaces the pending leases with their names. */
+    /** Returns the names that can be released now. Without `release`, it first replaces the pending leases with their names. */
     #releasableNames() {
         if (!this.#job.releasesByGeneration) {
             for (const { member } of this.#leasesToRelease.splice(0))

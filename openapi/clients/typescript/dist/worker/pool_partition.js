@@ -97,7 +97,7 @@ export class PoolPartition {
         const unlisten = onAbort(job.stop, () => this.leave());
         const reading = this.#readLoop().catch((error) => this.#failWith(error));
         const isQuiet = () => calls.size === 0 && this.#pendingDeadLetters === 0;
-        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !lease.cursor || !claims.keepsIdle));
+        const isDone = () => this.leaving || this.draining || (this.idle && (this.#closed || !claims.keepsIdle));
         await this.#condition.waitUntil(() => lease.lost !== undefined || (isQuiet() && isDone()));
         this.leave();
         unlisten();

@@ -3,7 +3,8 @@
 // In `transform`, the records that the handler passes to `tx.send` are its "results". One transaction stores them with the commit. If
 // the server refuses that transaction, this file finds the record that is to blame.
 import { blamesContent, hasAnyCode, isRefusal } from "../errors.js";
-import { blamedCommit, finishAll } from "./commit.js";
+import { finishAll } from "./commit.js";
+import { blamedCommit } from "./commit_requests.js";
 import { splitForTransactions } from "./transaction_size.js";
 /**
  * Commits a round with as few requests as the server's limits allow. If the server refuses the results of a single record, and

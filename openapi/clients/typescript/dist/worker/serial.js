@@ -41,7 +41,7 @@ export class SerialDispatcher {
     }
     async #workLoop() {
         while (!this.#job.stop.aborted) {
-            this.#dropUnwanted();
+            this.#inbox.reviewKept();
             await this.#awaitWork();
             await this.#inbox.refresh();
             await this.#runRound(() => {
@@ -55,16 +55,6 @@ export class SerialDispatcher {
                 if (performance.now() > end)
                     break;
             }
-        }
-    }
-    /** Drops the idle partitions that may no longer be kept, and the failing ones that keep other leases from being released. */
-    #dropUnwanted() {
-        this.#inbox.reviewKept();
-        for (const batch of this.#failing.keys()) {
-            if (!this.#claims.blocksOthers(batch.lease))
-                continue;
-            this.#failing.delete(batch);
-            this.#claims.drop(batch.lease);
         }
     }
     /** Makes sure that a claim is in flight, and waits for a page, the end of the claim, or the time of the next retry. */

@@ -1,6 +1,5 @@
 // Starts the workers of `work` and `transform`. A worker calls a handler for each record of a consumer, and commits what is done.
 import { invalid } from "../errors.js";
-import { randomName } from "../json.js";
 import { fetchLimits } from "../limits.js";
 import { copyOptions } from "../options.js";
 import { startText } from "../reader.js";
@@ -11,6 +10,7 @@ import { nameOf, numberOption } from "../slips.js";
 import { WriteTimes } from "./claim_policy.js";
 import { checkDeadLetterTopic } from "./dead_letters.js";
 import { retainedOptions } from "./job.js";
+import { releaseEarlierLeases, workerNames } from "./names.js";
 import { PageLimits } from "./page_limits.js";
 import { PoolDispatcher } from "./pool.js";
 import { SerialDispatcher } from "./serial.js";
@@ -22,9 +22,8 @@ export async function runWorkers(target, handle, options) {
     const leaseMs = numberOption("leaseMs", options.leaseMs ?? undefined, 30_000);
     const retryDelayMs = numberOption("retryDelayMs", options.retryDelayMs, 1_000); // null counts as 0
     const maxRecords = numberOption("maxRecords", options.maxRecords ?? undefined, 1_000);
-    // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
-    const isNamed = (options.member ?? "") !== "";
-    const member = isNamed ? options.member : randomName();
+    // With "" or null from a variable that is not set, all replicas would have one name, and each start would end the others' leases.
+    const member = String(options.member ?? "") || undefined;
     if (!(workers >= 1 && maxAttempts >= 1))
         throw invalid("workers and maxAttempts must be at least 1");
     if (maxRecords < 1)
@@ -40,7 +39,6 @@ export async function runWorkers(target, handle, options) {
         consumer,
         handle,
         options: copyOptions(options, retainedOptions),
-        isNamed,
         maxRecords,
         retryDelayMs,
         pageLimits: new PageLimits(),
@@ -59,10 +57,10 @@ export async function runWorkers(target, handle, options) {
     };
     const work = async () => {
         await prepare(job, target.transforms);
-        const running = Array.from({ length: workers }, (_, n) => {
-            const name = `${member}-${n}`;
-            return (concurrency > 1 ? new PoolDispatcher(job, name, concurrency) : new SerialDispatcher(job, name)).run();
-        });
+        if (member)
+            await releaseEarlierLeases(job, member);
+        const newDispatcher = (name) => (concurrency > 1 ? new PoolDispatcher(job, name, concurrency) : new SerialDispatcher(job, name));
+        const running = workerNames(member, workers).map((name) => newDispatcher(name).run());
         await Promise.all(running);
         if (errors.length > 0)
             throw errors[0];
@@ -92,11 +90,10 @@ async function prepare(job, transforms) {
             await checkDeadLetterTopic(server, deadLetterTopic, stop);
         const limits = await fetchLimits(server, Infinity, stop);
         if (concurrency > 1)
-            limits.require("done", "concurrency", "0.7"); // its commits list the offsets that are `done`
+            limits.require("done", "concurrency"); // its commits list the offsets that are `done`
         // `untilClosed` ends a claim's wait once a closed topic is consumed. It also makes the server split up a crashed worker's
-        // partitions, so a gateway needs it too, although it cannot close topics. Every server with the capability "release" accepts it.
-        if (limits.closesTopics || limits.releasesByGeneration)
-            claim.untilClosed = true;
+        // partitions, so a gateway needs it too, although it cannot close topics.
+        claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
         job.releasesByGeneration = limits.releasesByGeneration;

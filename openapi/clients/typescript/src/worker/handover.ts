@@ -20,14 +20,23 @@ interface TimeSlice {
   end: number;
   /** When to ask the server again whether a partition with records has no worker. */
   askAt: number;
-  /**
-   * The drain in progress, which is cancelled if it has not finished by its own `end`. `forHeld` is true if it began because another
-   * partition that this worker holds had work.
-   */
-  drain?: { end: number; forHeld: boolean };
+  drain?: Drain;
 }
 
-const newTimeSlice = (): TimeSlice => ({ end: performance.now() + timeSliceMs, askAt: 0 });
+/** A drain in progress. */
+interface Drain {
+  /** The drain is cancelled if it has not finished by then. */
+  deadline: number;
+  /** Where the other work is for which it began. */
+  reason: "held partition" | "unclaimed partition";
+}
+
+/** Tells whether a time slice has a drain that was cancelled, has taken too long, or is no longer needed. */
+function hasFailedDrain(partition: PoolPartition, { drain }: TimeSlice, hasOtherWork: () => boolean): boolean {
+  if (!drain) return false;
+  if (!partition.draining || performance.now() > drain.deadline) return true;
+  return drain.reason === "held partition" && !hasOtherWork();
+}
 
 export class Handover {
   readonly #claims: Claims;
@@ -39,6 +48,7 @@ export class Handover {
     this.#claims = claims;
   }
 
+  /** Notes how long a call of the handler has taken. */
   noteCall(ms: number): void {
     this.#durations[this.#calls++ % sampleSize] = ms;
   }
@@ -49,25 +59,39 @@ export class Handover {
    */
   review(partition: PoolPartition, held: PoolPartition[], canSpare: boolean): void {
     const slice = this.#slices.get(partition);
-    const now = performance.now();
     const hasOtherWork = () => held.some((other) => other !== partition && other.active);
-    const { drain } = slice ?? {};
-    // A new time slice begins if the partition is new or idle, or if its drain was cancelled, took too long, or is pointless now.
-    if (!slice || partition.idle || (drain && (!partition.draining || now > drain.end || (drain.forHeld && !hasOtherWork())))) {
-      this.#slices.set(partition, newTimeSlice());
-      partition.drain(false);
-    } else if ((now < slice.end && !canSpare) || !this.#mayDrain(partition)) return;
-    else if (hasOtherWork()) this.#drain(partition, slice, true);
-    else if (now >= slice.askAt) {
-      slice.askAt = now + timeSliceMs;
-      this.#claims
-        .isWorkLeft()
-        .then((isLeft) => isLeft && this.#slices.get(partition) === slice && this.#mayDrain(partition) && this.#drain(partition, slice, false));
+    if (!slice || partition.idle || hasFailedDrain(partition, slice, hasOtherWork)) {
+      this.#beginTimeSlice(partition);
+      return;
     }
+
+    const hasHadItsTime = canSpare || performance.now() >= slice.end;
+    if (!hasHadItsTime || !this.#mayDrain(partition)) return;
+
+    if (hasOtherWork()) this.#drain(partition, slice, "held partition");
+    else void this.#drainIfWorkIsUnclaimed(partition, slice);
   }
 
-  #drain(partition: PoolPartition, slice: TimeSlice, forHeld: boolean): void {
-    slice.drain = { end: performance.now() + this.#drainMs(), forHeld };
+  /** Gives a partition a new time slice, which also cancels its drain. */
+  #beginTimeSlice(partition: PoolPartition): void {
+    this.#slices.set(partition, { end: performance.now() + timeSliceMs, askAt: 0 });
+    partition.drain(false);
+  }
+
+  /** Drains a partition if the server says that another one has records but no worker. It asks at most once per `timeSliceMs`. */
+  async #drainIfWorkIsUnclaimed(partition: PoolPartition, slice: TimeSlice): Promise<void> {
+    const now = performance.now();
+    if (now < slice.askAt) return;
+    slice.askAt = now + timeSliceMs;
+
+    if (!(await this.#claims.isWorkLeft())) return;
+
+    const isSameSlice = this.#slices.get(partition) === slice;
+    if (isSameSlice && this.#mayDrain(partition)) this.#drain(partition, slice, "unclaimed partition");
+  }
+
+  #drain(partition: PoolPartition, slice: TimeSlice, reason: Drain["reason"]): void {
+    slice.drain = { deadline: performance.now() + this.#drainMs(), reason };
     partition.drain(true);
   }
 
@@ -80,8 +104,10 @@ export class Handover {
    *   read them all again.
    */
   #mayDrain(partition: PoolPartition): boolean {
+    if (!partition.active || partition.window.failing > 0 || partition.readsPastRun) return false;
+
     const slowSince = performance.now() - this.#drainMs();
-    return partition.active && partition.window.failing === 0 && !partition.readsPastRun && [...partition.calls].every(({ began }) => began > slowSince);
+    return [...partition.calls].every(({ began }) => began > slowSince);
   }
 
   /** Returns how long a drain may take, which is twice the median duration of a call, but at least `shortestDrainMs`. */

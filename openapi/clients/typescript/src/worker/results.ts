@@ -5,7 +5,8 @@
 import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import type { PartitionLease } from "./claim.js";
-import { blamedCommit, type Commits, type CommitWithRecords, finishAll } from "./commit.js";
+import { type Commits, finishAll } from "./commit.js";
+import { blamedCommit, type CommitWithRecords } from "./commit_requests.js";
 import type { Job } from "./job.js";
 import type { RecordPage } from "./pages.js";
 import { splitForTransactions } from "./transaction_size.js";

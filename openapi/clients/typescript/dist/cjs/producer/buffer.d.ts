@@ -13,6 +13,9 @@ export interface PendingRecord {
 export declare class SendBuffer {
     #private;
     constructor(server: Server, maxBytes?: number);
+    get isEmpty(): boolean;
+    /** How many records have failed so far, including those that were never accepted. */
+    get failures(): number;
     /**
      * Accepts a record, or throws "blocked". `send` cannot block its caller, and a correct program may send a million records
      * before it awaits the first. The size limit is therefore enforced only while the server is not accepting records.
@@ -29,6 +32,8 @@ export declare class SendBuffer {
      * since the last call, the earliest such error comes first.
      */
     flushTopic(topic: string): Promise<unknown[]>;
+    /** Waits for all records that were sent so far, and leaves their errors to the program. */
+    settled(): Promise<void>;
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     flush(): Promise<void>;
 }

@@ -22,6 +22,7 @@ class SendBuffer {
     #waiters = new Set();
     #bytes = 0;
     #accepted = 0;
+    #failures = 0;
     /** The first error since the last flush. */
     #unreported;
     /** The first error of each topic since the last `flushTopic` for it. */
@@ -35,6 +36,13 @@ class SendBuffer {
             throw (0, errors_js_1.invalid)("bufferBytes must be a number above 0");
         this.#server = server;
         this.#maxBytes = maxBytes;
+    }
+    get isEmpty() {
+        return this.#bytes === 0;
+    }
+    /** How many records have failed so far, including those that were never accepted. */
+    get failures() {
+        return this.#failures;
     }
     /**
      * Accepts a record, or throws "blocked". `send` cannot block its caller, and a correct program may send a million records
@@ -67,7 +75,7 @@ class SendBuffer {
                 continue;
             waiter.errors.push(error);
             // The flush throws this error to the program. The record's own promise must not also end it with an unhandled rejection.
-            if (waiter.topic === undefined)
+            if (waiter.throwsErrors)
                 pending.result.catch(() => { });
         }
         this.#remove(pending);
@@ -82,6 +90,7 @@ class SendBuffer {
     }
     /** Remembers an error for the next `flush`, and for the next `flushTopic` of its topic. */
     noteError(topic, error) {
+        this.#failures++;
         this.#unreported ??= { error };
         // The error of a topic is kept so that `closeTopic` can fail with it. That has no purpose once the topic is closed.
         if ((0, errors_js_1.hasCode)(error, "topic-closed"))
@@ -94,26 +103,30 @@ class SendBuffer {
      * since the last call, the earliest such error comes first.
      */
     async flushTopic(topic) {
-        const errors = await this.#waitForRecords(topic);
+        const errors = await this.#waitForRecords({ topic });
         if (this.#firstErrors.has(topic))
             errors.unshift(this.#firstErrors.get(topic));
         this.#firstErrors.delete(topic);
         return errors;
     }
+    /** Waits for all records that were sent so far, and leaves their errors to the program. */
+    async settled() {
+        await this.#waitForRecords({});
+    }
     /** Waits for the records that were sent so far, to one topic or to all, and returns their errors. */
-    #waitForRecords(topic) {
+    #waitForRecords({ topic, throwsErrors = false }) {
         const remaining = topic === undefined ? this.#count() : (this.#counts.get(topic) ?? 0);
         const errors = [];
         return new Promise((resolve) => {
             if (remaining === 0)
                 resolve(errors);
             else
-                this.#waiters.add({ topic, before: this.#accepted, remaining, errors, end: () => resolve(errors) });
+                this.#waiters.add({ topic, before: this.#accepted, remaining, throwsErrors, errors, end: () => resolve(errors) });
         });
     }
     /** Waits for all records that were sent so far. Throws the first error since the last flush. */
     async flush() {
-        const errors = await this.#waitForRecords();
+        const errors = await this.#waitForRecords({ throwsErrors: true });
         // `#unreported` alone would not do, because a concurrent flush may have cleared it.
         if (this.#unreported)
             errors.unshift(this.#unreported.error);

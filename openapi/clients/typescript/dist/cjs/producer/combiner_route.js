@@ -45,7 +45,7 @@ class AppendsRoute {
         const result = await this.#server.attempt("POST", "/appends", request);
         clearInterval(timer);
         this.#isProbing = false;
-        this.#isReachable = "answer" in result || (0, errors_js_1.hasCode)(result.error, "invalid-argument"); // release 0.14 refuses the empty list
+        this.#isReachable = "answer" in result;
         if (!this.#isReachable)
             this.#pause();
     }

@@ -20,6 +20,8 @@ export declare class Producer {
     #private;
     constructor(server: Server, topics: Topics, buffer: SendBuffer, ids: ProducerIds, { producer: name, resume }: ProducerOptions);
     send(topic: string, value: unknown, options: SendOptions): Promise<Ack>;
+    /** Fails a record that has not reached the buffer. */
+    refuse(topic: string, error: unknown): Promise<never>;
     /** Stops accepting records, flushes, and checks that a resumed input was complete. */
     close(): Promise<void>;
     /** Throws unless a resuming producer has stored its whole input, for one topic or for all. */

@@ -58,11 +58,7 @@ class Producer {
             pending = this.#buffer.add((0, record_js_1.encode)(topic, value, options));
         }
         catch (error) {
-            // Otherwise the next record would get this one's sequence number, and the count of stored records would be wrong.
-            if (this.#countsRecords || (this.#ids.name && (0, errors_js_1.hasCode)(error, "blocked")))
-                this.#stop(error);
-            this.#buffer.noteError(topic, error);
-            return Promise.reject(error);
+            return this.refuse(topic, error);
         }
         const earlier = this.#unrouted.get(topic);
         const metadata = (this.#skipper ?? this.#topics).peek(topic);
@@ -73,6 +69,14 @@ class Producer {
         else
             void this.#routeLater(topic, [pending]);
         return pending.result;
+    }
+    /** Fails a record that has not reached the buffer. */
+    refuse(topic, error) {
+        // Otherwise the next record would get this one's sequence number, and the count of stored records would be wrong.
+        if (this.#countsRecords || (this.#ids.name && (0, errors_js_1.hasCode)(error, "blocked")))
+            this.#stop(error);
+        this.#buffer.noteError(topic, error);
+        return Promise.reject(error);
     }
     /** Refuses all further records. */
     #stop(failure) {

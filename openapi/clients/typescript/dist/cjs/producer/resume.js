@@ -180,10 +180,10 @@ class RecordSkipper {
             return items;
         }
         catch (error) {
-            if (!(0, errors_js_1.hasAnyCode)(error, ["not-found", "unsupported"]))
+            if (!(0, errors_js_1.hasCode)(error, "unsupported"))
                 throw error;
             if (this.#checked)
-                throw uncheckable("the server does not store bookmarks, which needs oncelog 0.12 or newer");
+                throw uncheckable("the server does not store bookmarks");
             return [];
         }
     }

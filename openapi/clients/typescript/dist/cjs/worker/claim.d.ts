@@ -11,7 +11,7 @@ export declare class PartitionLease {
     readonly partition: number;
     /**
      * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone and
-     * other records now have their offsets. Servers before 0.8 return no cursor, so the worker does not keep their idle partitions.
+     * other records now have their offsets.
      */
     cursor: {
         text: string;
@@ -54,14 +54,12 @@ export declare class Claims {
     readonly policy: ClaimPolicy;
     constructor(job: Job, name: string);
     /**
-     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile with a server before 0.15, where
+     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile without `release`, because
      * each claim leases only one partition.
      */
     get keepsIdle(): boolean;
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim(): number;
-    /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
-    blocksOthers(lease: PartitionLease): boolean;
     /** Releases all partitions. No claim may be in flight. */
     close(): Promise<void>;
     /**

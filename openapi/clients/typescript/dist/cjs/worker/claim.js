@@ -25,7 +25,7 @@ class PartitionLease {
     partition;
     /**
      * The cursor of the furthest read. Reads and commits carry it, so that the server refuses them if those records are gone and
-     * other records now have their offsets. Servers before 0.8 return no cursor, so the worker does not keep their idle partitions.
+     * other records now have their offsets.
      */
     cursor;
     member;
@@ -74,9 +74,9 @@ class Claims {
     #from;
     /**
      * True if the server may have stray leases: leases under the worker's name that the worker does not know of. They can be left
-     * from an earlier run, or from before an outage.
+     * from before an outage or a rollback.
      */
-    #mayHaveStrays;
+    #mayHaveStrays = false;
     #closed = new AbortController();
     constructor(job, name) {
         this.#job = job;
@@ -85,10 +85,9 @@ class Claims {
         this.#memberNames = new members_js_1.MemberNames(job, name, this.held, (fields) => this.#sendRelease(fields));
         this.url = (0, server_js_1.path)("topics", job.topic, "consumers", job.consumer);
         this.#from = job.claim.from;
-        this.#mayHaveStrays = job.isNamed;
     }
     /**
-     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile with a server before 0.15, where
+     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile without `release`, because
      * each claim leases only one partition.
      */
     get keepsIdle() {
@@ -97,10 +96,6 @@ class Claims {
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim() {
         return this.#job.releasesByGeneration ? this.policy.partitionsForHandlerSpeed(performance.now(), 1) : 1;
-    }
-    /** Tells whether a lease keeps others from being released, because the server can only release its whole member. */
-    blocksOthers(lease) {
-        return lease.sharesMember && !this.#job.releasesByGeneration;
     }
     /** Releases all partitions. No claim may be in flight. */
     async close() {
@@ -118,7 +113,7 @@ class Claims {
         const { stop } = this.#job;
         if (this.#mayHaveStrays)
             await this.#findStrays();
-        // Wait until no renewal is overdue. A gateway, or a server before 0.10, cannot be told which leases to keep, so the claim
+        // Wait until no renewal is overdue. A gateway cannot be told which leases to keep, so the claim
         // would take over the worker's own expired leases.
         const unlisten = (0, abort_js_1.onAbort)(stop, () => this.#condition.notify());
         await this.#condition.waitUntil(() => stop.aborted || ![...this.held].some((lease) => this.isOverdue(lease)));
@@ -141,9 +136,7 @@ class Claims {
         }
         catch (error) {
             this.#memberNames.releaseName(member); // the server may have granted leases despite the error
-            if (release.length > 0 && (0, members_js_1.refusesReleaseField)(error))
-                this.#job.releasesByGeneration = false;
-            else if (!stop.aborted)
+            if (!stop.aborted)
                 throw error;
             return [];
         }

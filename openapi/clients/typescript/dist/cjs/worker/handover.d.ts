@@ -3,6 +3,7 @@ import type { PoolPartition } from "./pool_partition.js";
 export declare class Handover {
     #private;
     constructor(claims: Claims);
+    /** Notes how long a call of the handler has taken. */
     noteCall(ms: number): void;
     /**
      * Begins to drain a partition whose time slice has ended, or cancels a drain. `held` lists the worker's partitions. `canSpare`

@@ -82,10 +82,10 @@ class Inbox {
     }
     /** Keeps a partition that has caught up, and waits for its next records. It drops the lease if the worker keeps enough already. */
     async keep(lease, from) {
-        if (!lease.cursor || this.#kept.size >= this.#claims.policy.maxKept)
+        if (this.#kept.size >= this.#claims.policy.maxKept)
             return this.#claims.drop(lease);
         this.#keepsUp = true;
-        if (!this.#mayKeep(lease))
+        if (!this.#claims.keepsIdle)
             return this.#claims.drop(lease);
         const ended = new AbortController();
         this.#kept.set(lease, ended);
@@ -108,7 +108,7 @@ class Inbox {
     }
     /** Drops the idle partitions that the worker may no longer keep. */
     reviewKept() {
-        this.#dropKept((lease) => !this.#mayKeep(lease));
+        this.#dropKept(() => !this.#claims.keepsIdle);
     }
     #dropKept(shouldDrop) {
         for (const [lease, ended] of this.#kept) {
@@ -127,9 +127,6 @@ class Inbox {
         if (this.#claims.keepsIdle)
             return this.limit;
         return Math.max(this.limit, Math.min(this.#claims.partitionsToClaim(), this.#job.maxRecords));
-    }
-    #mayKeep(lease) {
-        return this.#claims.keepsIdle && !this.#claims.blocksOthers(lease);
     }
     #add(lease, page) {
         this.#lastPageAt = page.at;

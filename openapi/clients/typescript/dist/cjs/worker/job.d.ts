@@ -1,3 +1,4 @@
+import type { PendingWrites } from "../pending_writes.js";
 import type { Start } from "../reader.js";
 import type { Outgoing, StoredRecord } from "../record.js";
 import type { Server } from "../server.js";
@@ -15,7 +16,7 @@ export interface WorkOptions {
     concurrency?: number;
     /** How many partitions are handled at the same time. Default: 1. */
     workers?: number;
-    /** A name that no other running program uses. After a crash, it gets its partitions back at once. Default, also for "": random. */
+    /** A name for this program. After a crash, it gets its partitions back at once if it restarts with the same name. Default, also for "": random. */
     member?: string;
     /** How long after a crash other workers get this worker's partitions, from 1 second to 1 hour. Default: 30 000. */
     leaseMs?: number;
@@ -42,11 +43,15 @@ export interface WorkOptions {
 export declare const retainedOptions: readonly ["concurrency", "workers", "deadLetterTopic", "maxAttempts", "raw", "onError"];
 /** Handles a record, and returns the records to store with its commit. */
 export type Handle = (record: StoredRecord) => Promise<Outgoing[]>;
-/** The settings and state that all workers of one call share. `prepare` in worker.ts fills in the server's capabilities. */
-export interface Job {
+/** The parts of a client that its workers use. */
+export interface ClientParts {
     server: Server;
     writer: Writer;
     topics: Topics;
+    pendingWrites: PendingWrites;
+}
+/** The settings and state that all workers of one call share. `prepare` in worker.ts fills in the server's capabilities. */
+export interface Job extends ClientParts {
     topic: string;
     consumer: string;
     handle: Handle;
@@ -60,8 +65,6 @@ export interface Job {
         values?: "both";
         untilClosed?: true;
     };
-    /** True if the program has set the option `member`. An earlier run of the program may then have left leases under that name. */
-    isNamed: boolean;
     maxRecords: number;
     retryDelayMs: number;
     pageLimits: PageLimits;
@@ -70,20 +73,20 @@ export interface Job {
     onGateway?: boolean;
     /**
      * The server accepts `within` in commits. That is the cursor of the worker's reads, with which the server notices that a
-     * rollback has lost those records. Servers before oncelog 0.9 refuse it.
+     * rollback has lost those records. Gateways do not offer it.
      */
     commitsWithin?: boolean;
     /**
      * The server accepts `keep` in claims, which protects the worker's other leases, and `after` in commits, which detects a lost
-     * transaction. Servers before oncelog 0.10 refuse both.
+     * transaction. Gateways refuse both.
      */
     takesPositions?: boolean;
     /**
-     * The server accepts `release` in claims, which ends single leases by their generation numbers. Servers before oncelog 0.15
-     * refuse it, and can only end all leases of a member name together. The first refusal turns this off.
+     * The server accepts `release` in claims, which ends single leases by their generation numbers. A storage engine without
+     * it can only end all leases of a member name together.
      */
     releasesByGeneration?: boolean;
-    /** How many ranges of done offsets (ranges.ts) the server stores with a position. It is undefined before oncelog 0.8. */
+    /** How many ranges of done offsets (ranges.ts) the server stores with a position. */
     maxDoneRanges?: number | undefined;
     /** It is aborted when the workers are to stop. */
     stop: AbortSignal;

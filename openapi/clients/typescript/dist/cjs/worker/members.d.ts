@@ -13,11 +13,6 @@ export interface ReleaseFields {
 /** Sends a claim for no partitions, without retries. */
 type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
 export declare const generationsOf: (leases: LeaseId[]) => number[];
-/**
- * Tells whether the server has refused a claim's field `release`, as servers before oncelog 0.15 do. A worker can meet one after
- * a downgrade, or among gateways of different versions.
- */
-export declare const refusesReleaseField: (error: unknown) => boolean;
 export declare class MemberNames {
     #private;
     constructor(job: Job, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease);

@@ -178,7 +178,7 @@ class PoolDispatcher {
             partition.leave();
         try {
             for (const partition of held) {
-                if (this.#isSurplus(partition, isBusy) || this.claims.blocksOthers(partition.lease))
+                if (this.#isSurplus(partition, isBusy))
                     partition.leave();
                 const canSpare = this.#canSpare(partition, held);
                 this.#handover.review(partition, held, canSpare);

@@ -117,15 +117,11 @@ class PoolCommitter {
             source.committedAt = now;
         }
     }
-    /**
-     * Removes and returns as many dead letters as one transaction can take. For a server before 0.8 that is one, because it does
-     * not list dead letters that were stored together.
-     */
+    /** Removes and returns as many dead letters as one transaction can take. */
     #takeDeadLetters() {
-        const most = this.#job.maxDoneRanges === undefined ? 1 : maxDeadLetters;
         let [count, chars] = [0, 0];
         for (const deadLetter of this.#deadLetters) {
-            if (count === most || (count > 0 && chars + charsOf(deadLetter) > maxDeadLetterChars))
+            if (count === maxDeadLetters || (count > 0 && chars + charsOf(deadLetter) > maxDeadLetterChars))
                 break;
             chars += charsOf(deadLetter);
             count++;

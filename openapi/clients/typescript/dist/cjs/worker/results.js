@@ -8,6 +8,7 @@ exports.commitInHalves = commitInHalves;
 // the server refuses that transaction, this file finds the record that is to blame.
 const errors_js_1 = require("../errors.js");
 const commit_js_1 = require("./commit.js");
+const commit_requests_js_1 = require("./commit_requests.js");
 const transaction_size_js_1 = require("./transaction_size.js");
 /**
  * Commits a round with as few requests as the server's limits allow. If the server refuses the results of a single record, and
@@ -62,7 +63,7 @@ async function commitBatch(job, commits, batch, counts) {
     }
 }
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
-const blamesResultTopic = (error) => (0, errors_js_1.hasAnyCode)(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && (0, commit_js_1.blamedCommit)(error) === undefined;
+const blamesResultTopic = (error) => (0, errors_js_1.hasAnyCode)(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && (0, commit_requests_js_1.blamedCommit)(error) === undefined;
 /**
  * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
  * that record is then the batch's first.

@@ -3,7 +3,6 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.runWorkers = runWorkers;
 // Starts the workers of `work` and `transform`. A worker calls a handler for each record of a consumer, and commits what is done.
 const errors_js_1 = require("../errors.js");
-const json_js_1 = require("../json.js");
 const limits_js_1 = require("../limits.js");
 const options_js_1 = require("../options.js");
 const reader_js_1 = require("../reader.js");
@@ -14,6 +13,7 @@ const slips_js_1 = require("../slips.js");
 const claim_policy_js_1 = require("./claim_policy.js");
 const dead_letters_js_1 = require("./dead_letters.js");
 const job_js_1 = require("./job.js");
+const names_js_1 = require("./names.js");
 const page_limits_js_1 = require("./page_limits.js");
 const pool_js_1 = require("./pool.js");
 const serial_js_1 = require("./serial.js");
@@ -25,9 +25,8 @@ async function runWorkers(target, handle, options) {
     const leaseMs = (0, slips_js_1.numberOption)("leaseMs", options.leaseMs ?? undefined, 30_000);
     const retryDelayMs = (0, slips_js_1.numberOption)("retryDelayMs", options.retryDelayMs, 1_000); // null counts as 0
     const maxRecords = (0, slips_js_1.numberOption)("maxRecords", options.maxRecords ?? undefined, 1_000);
-    // With "" or null from a variable that is not set, all replicas would have one name, and end each other's leases.
-    const isNamed = (options.member ?? "") !== "";
-    const member = isNamed ? options.member : (0, json_js_1.randomName)();
+    // With "" or null from a variable that is not set, all replicas would have one name, and each start would end the others' leases.
+    const member = String(options.member ?? "") || undefined;
     if (!(workers >= 1 && maxAttempts >= 1))
         throw (0, errors_js_1.invalid)("workers and maxAttempts must be at least 1");
     if (maxRecords < 1)
@@ -43,7 +42,6 @@ async function runWorkers(target, handle, options) {
         consumer,
         handle,
         options: (0, options_js_1.copyOptions)(options, job_js_1.retainedOptions),
-        isNamed,
         maxRecords,
         retryDelayMs,
         pageLimits: new page_limits_js_1.PageLimits(),
@@ -62,10 +60,10 @@ async function runWorkers(target, handle, options) {
     };
     const work = async () => {
         await prepare(job, target.transforms);
-        const running = Array.from({ length: workers }, (_, n) => {
-            const name = `${member}-${n}`;
-            return (concurrency > 1 ? new pool_js_1.PoolDispatcher(job, name, concurrency) : new serial_js_1.SerialDispatcher(job, name)).run();
-        });
+        if (member)
+            await (0, names_js_1.releaseEarlierLeases)(job, member);
+        const newDispatcher = (name) => (concurrency > 1 ? new pool_js_1.PoolDispatcher(job, name, concurrency) : new serial_js_1.SerialDispatcher(job, name));
+        const running = (0, names_js_1.workerNames)(member, workers).map((name) => newDispatcher(name).run());
         await Promise.all(running);
         if (errors.length > 0)
             throw errors[0];
@@ -95,11 +93,10 @@ async function prepare(job, transforms) {
             await (0, dead_letters_js_1.checkDeadLetterTopic)(server, deadLetterTopic, stop);
         const limits = await (0, limits_js_1.fetchLimits)(server, Infinity, stop);
         if (concurrency > 1)
-            limits.require("done", "concurrency", "0.7"); // its commits list the offsets that are `done`
+            limits.require("done", "concurrency"); // its commits list the offsets that are `done`
         // `untilClosed` ends a claim's wait once a closed topic is consumed. It also makes the server split up a crashed worker's
-        // partitions, so a gateway needs it too, although it cannot close topics. Every server with the capability "release" accepts it.
-        if (limits.closesTopics || limits.releasesByGeneration)
-            claim.untilClosed = true;
+        // partitions, so a gateway needs it too, although it cannot close topics.
+        claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
         job.releasesByGeneration = limits.releasesByGeneration;

@@ -1,0 +1,81 @@
+// Renews a worker's leases in the background. A renewal is a commit that repeats the lease's position.
+import { hasCode, OncelogError } from "../errors.js";
+import { pause } from "../server.js";
+import type { Claims, PartitionLease } from "./claim.js";
+import type { CommitRequests, PartitionCommit } from "./commit_requests.js";
+import { Condition } from "./condition.js";
+
+/** A lease needs a renewal once this fraction of its duration has passed. */
+const due = 1 / 3;
+/** From this fraction on, a lease is renewed by any request that is sent anyway, which saves a write later. */
+const dueSoon = 1 / 6;
+
+/** A deadline that allows one attempt. The loop sends a failed renewal again. */
+const noRetries = 0;
+
+const renewalOf = (lease: PartitionLease): PartitionCommit => ({ lease, nextOffset: lease.position, done: [] });
+
+export class Renewals {
+  readonly #claims: Claims;
+  readonly #requests: CommitRequests;
+  readonly #leaseMs: number;
+  readonly #closed = new AbortController();
+  readonly #loop: Promise<void>;
+
+  constructor(claims: Claims, requests: CommitRequests, leaseMs: number) {
+    this.#claims = claims;
+    this.#requests = requests;
+    this.#leaseMs = leaseMs;
+    this.#loop = this.#renewLoop();
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort();
+    await this.#loop;
+  }
+
+  /** Returns the renewals that are worth adding to a request. */
+  dueSoon(): PartitionCommit[] {
+    return this.#olderThan(dueSoon).map(renewalOf);
+  }
+
+  async #renewLoop(): Promise<void> {
+    const { signal } = this.#closed;
+    while (!signal.aborted) {
+      if (this.#olderThan(due).length > 0) await this.#renewWithTimeout();
+      await pause(Math.min(this.#leaseMs / 12, 1_000), signal);
+    }
+  }
+
+  /** A renewal's response may never come, so this waits only until the next renewal would be due. */
+  async #renewWithTimeout(): Promise<void> {
+    const condition = new Condition();
+    let hasResponse = false;
+    this.#renewAll().then(() => {
+      hasResponse = true;
+      condition.notify();
+    });
+
+    await condition.waitUntil(() => hasResponse, due * this.#leaseMs);
+  }
+
+  async #renewAll(): Promise<void> {
+    const toSendAlone = await this.#requests.sendTogether(this.dueSoon(), noRetries, this.#closed.signal).catch(() => []);
+    await Promise.all(toSendAlone.map(({ lease }) => this.#renewAlone(lease)));
+  }
+
+  async #renewAlone(lease: PartitionLease): Promise<void> {
+    try {
+      await this.#requests.sendAlone(renewalOf(lease), noRetries, this.#closed.signal);
+    } catch (error) {
+      const isOvertakenByCommit = hasCode(error, "offset-behind");
+      if (error instanceof OncelogError && !error.retryable && !isOvertakenByCommit) this.#claims.noteLost(lease, error);
+    }
+  }
+
+  /** Returns the leases whose last renewal is longer ago than a fraction of the lease duration. */
+  #olderThan(fraction: number): PartitionLease[] {
+    const threshold = performance.now() - fraction * this.#leaseMs;
+    return [...this.#claims.held].filter((lease) => !lease.lost && lease.renewedAt < threshold);
+  }
+}
