@@ -3,7 +3,6 @@ package kafka_test
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
@@ -44,13 +43,12 @@ func claimName(t *testing.T, s *kafka.Store, name string) store.NamedProducer {
 }
 
 // wantOutcome sends a batch, and expects a refusal with this code, or a duplicate if it is "".
-func (p *numberingProducer) wantOutcome(want store.Code, seq int64, values ...string) (refusal error) {
+func (p *numberingProducer) wantOutcome(want store.Code, seq int64, values ...string) {
 	p.t.Helper()
 	ack, err := appendSequenced(p.t.Context(), p.engine, p.partition, p.id, seq, values...)
 	if store.CodeOf(err) != want || err == nil && !ack.Duplicate {
 		p.t.Errorf("%q at sequence %d got %+v, %v; want the code %q", values, seq, ack, err, want)
 	}
-	return err
 }
 
 func TestOldSequenceNumbersAreComparedWithTheLog(t *testing.T) {
@@ -93,9 +91,12 @@ func TestOldSequenceWhoseRecordsAreDeletedIsRefused(t *testing.T) {
 		}
 
 		p.wantOutcome("", 1, "1")
-		err := p.wantOutcome(store.CodeSequenceOverlap, 0, "0", "1")
-		if !strings.Contains(fmt.Sprint(err), "do not send its records again") {
-			t.Errorf("got %v, want a warning against sending the records as new", err)
+
+		g := newHTTPGateway(t, p.engine)
+		request := "POST /topics/" + p.partition.Topic + "/partitions/0/batches"
+		body := fmt.Sprintf(`{"pid":%d,"epoch":0,"baseSeq":0,"records":[{"value":0},{"value":1}]}`, p.id)
+		for _, text := range []string{"sequence-overlap", `"outcome":"unknown"`, "do not send its records again"} {
+			g.want(request, body, 409, text)
 		}
 	})
 }

@@ -34,6 +34,12 @@ func casesThatDifferInKafka() map[string]string {
 	} {
 		different[name] = "Kafka does not tell where stored batches ended, so a part of one counts as a duplicate"
 	}
+	for _, name := range []string{
+		"roll-trim-crash-keeps-window", "forgotten-over-crash", "forgotten-over-roll-trim-crash",
+		"forgotten-range-need-not-be-a-batch", "forgotten-payload-is-not-compared-once-trimmed",
+	} {
+		different[name] = "a gateway refuses an old batch whose records are deleted, because it cannot compare them"
+	}
 	return different
 }
 
