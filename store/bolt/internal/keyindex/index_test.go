@@ -233,3 +233,34 @@ func TestDamagedFilter(t *testing.T) {
 	must(t, errors.Join(keyindex.Mend(ix.db), ix.load()))
 	ix.wantKeysFrom(0)
 }
+
+// The entries of renewed keys have long TTLs, which must keep their runs neither from merging nor on disk.
+func TestRenewedKeysAreMergedAndDeletedLikeNewOnes(t *testing.T) {
+	t.Parallel()
+	ix := newTestIndex(t)
+	ix.now = 2000 * hour
+	ix.tend()
+
+	const flushes = 8
+	for range flushes {
+		for n := range int64(perFlush) {
+			age := (600 + 20*n) * hour
+			stored := []keyindex.Range{{UID: 1, Offset: int64(ix.keys), Count: 1}}
+			ix.Add(hashOf(ix.keys), (&keyindex.Entry{At: ix.now - age, TTL: age + hour, Ranges: stored}).Append(nil))
+			ix.keys++
+		}
+		ix.add(0, 0)
+	}
+
+	ix.tend()
+	ix.wantKeysFrom(0)
+	if got := ix.Stats(); got.MostFilters >= flushes {
+		t.Errorf("got %+v, want the runs merged", got)
+	}
+
+	ix.now += hour
+	ix.tend()
+	if got := ix.Stats(); got.Count > 0 {
+		t.Errorf("got %+v, want no runs once the keys have expired", got)
+	}
+}
