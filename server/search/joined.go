@@ -4,13 +4,14 @@ import "bytes"
 
 // Joined reports whether punctuation joins the match to a neighbouring word, so that the two form another name or
 // address. anna@example.org is joined in mary.anna@example.org and in anna@example.org.uk, but not at the end of a
-// sentence.
+// sentence. A dot after any text other than an email address does not join, so Anna stands alone in Anna.pdf.
 //
 // plusIsSpace says that the data is a URL-encoded form, in which a plus sign separates words.
 func (m Match) Joined(plusIsSpace bool) bool {
 	if len(m.After) > 0 {
 		next, n := decodeFirstRune(m.After)
-		if next == '_' || isConnector(next) && startsWithWordChar(m.After[n:]) {
+		joins := isConnector(next) && (next != '.' || m.isEmailAddress())
+		if next == '_' || joins && startsWithWordChar(m.After[n:]) {
 			return true
 		}
 	}
@@ -34,5 +35,7 @@ func isConnector(r rune) bool {
 func (m Match) continuesEmailAddress(previous rune, plusIsSpace bool) bool {
 	isQuoted := bytes.HasPrefix(m.After, []byte("'"))
 	isAllowed := previous == '+' && !plusIsSpace || previous == '\'' && !isQuoted
-	return isAllowed && bytes.IndexByte(m.Found, '@') > 0
+	return isAllowed && m.isEmailAddress()
 }
+
+func (m Match) isEmailAddress() bool { return bytes.IndexByte(m.Found, '@') >= 0 }

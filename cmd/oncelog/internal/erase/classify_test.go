@@ -27,7 +27,7 @@ func TestMatchInsideALongerNameIsSkipped(t *testing.T) {
 			hers:   []string{"/customers/cus_17/", "customer:cus_17", "ask+cus_17"},
 			others: []string{"cus_17_2", "cus_17-b", "test_cus_17"},
 		},
-		"Anna": {hers: []string{"Anna's", "Ben - Anna."}, others: []string{"Anna-Lena", "Anna\u2011Lena"}},
+		"Anna": {hers: []string{"Anna's", "Ben - Anna.", "Anna.pdf"}, others: []string{"mary.anna", "Anna-Lena", "Anna\u2011Lena"}},
 	} {
 		want := func(ruling Ruling, s Search, values []string) {
 			t.Helper()
