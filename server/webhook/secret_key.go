@@ -105,10 +105,10 @@ func ReadKey(file string) (*Key, error) {
 // file. If that leaves too short a key, the apparent comment or prefix is taken to be part of the key, and is
 // kept. It returns "" if the text is too short even then.
 func extractKeyText(file []byte) string {
-	text, err := textfile.Clean(file)
-	lines := textfile.Lines(string(text))
+	text, isText := decodeKeyFile(file)
+	lines := textfile.Lines(text)
 	// A file that is not valid text holds raw random bytes, so only trailing line endings are removed.
-	if err != nil || !utf8.Valid(text) {
+	if !isText {
 		lines = []string{strings.TrimRight(string(file), "\r\n")}
 	}
 
