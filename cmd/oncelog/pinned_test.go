@@ -43,8 +43,8 @@ var pinnedRoutes = []pinnedRoute{
 	{source: `"idempotencyKeyFrom":"body:/id","missingKey":"store"`},
 	{source: `"idempotencyKeyFrom":"each:/id","keyFrom":"body:/c","keepHeaders":["X-Shop"],"missingKey":"store"`},
 	{source: `"idempotencyKeyFrom":"each:digest"`},
-	{flags: "--partition 0"},
-	{flags: "--key-from body:/c"},
+	{flags: "--partition 0 --input mixed"},
+	{flags: "--key-from body:/c --input mixed"},
 	{flags: "--idempotency-key-from each:/id --key-from body:/c --missing-key store"},
 	{flags: "--idempotency-key-from each:digest"},
 }
@@ -179,7 +179,7 @@ func (rig *pinnedRig) send(route pinnedRoute, body pinnedBody) string {
 			return strings.Compare(a[:len("\tp0")], b[:len("\tp0")])
 		})
 	}
-	if route.flags == "--key-from body:/c" {
+	if route.flags == "--key-from body:/c --input mixed" {
 		slices.Sort(lines)
 	}
 	return parserMessage.ReplaceAllString(out, "$1…") + "\n" + strings.Join(lines, "")
@@ -250,7 +250,7 @@ func pinnedRecords(t *testing.T, u *store.Unit, route pinnedRoute) (lines []stri
 		must(t, err)
 
 		line := fmt.Sprintf("\tp%d", a.Partition.Number)
-		if r.Key == nil && route.flags == "--key-from body:/c" { // the client chooses at random
+		if r.Key == nil && route.flags == "--key-from body:/c --input mixed" { // the client chooses at random
 			line = "\tp?"
 		}
 		if r.Value == nil {

@@ -1,10 +1,13 @@
 package textfile_test
 
 import (
+	"archive/tar"
+	"archive/zip"
 	"bufio"
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -38,43 +41,45 @@ func TestCleanGivesTheSameText(t *testing.T) {
 	const want = "Malmö 🚲\nsecond line\n"
 	crlf := strings.ReplaceAll(want, "\n", "\r\n")
 	for name, data := range map[string]string{
-		"clean":              want,
-		"mark and CRLF":      textfile.BOM + crlf,
-		"CR":                 strings.ReplaceAll(want, "\n", "\r"),
-		"joined files":       textfile.BOM + "Malmö 🚲\n" + textfile.BOM + "second line\n",
-		"UTF-16LE":           encodeUTF16(textfile.BOM+crlf, binary.LittleEndian),
-		"UTF-16BE":           encodeUTF16(textfile.BOM+want, binary.BigEndian),
-		"UTF-16LE, unmarked": encodeUTF16(want, binary.LittleEndian),
-		"UTF-16BE, unmarked": encodeUTF16(want, binary.BigEndian),
-		"gzip":               gzipped(want[:3]) + gzipped(want[3:]),
-		"UTF-16 in gzip":     gzipped(encodeUTF16(textfile.BOM+crlf, binary.LittleEndian)),
+		"clean":         want,
+		"mark and CRLF": textfile.BOM + crlf,
+		"CR":            strings.ReplaceAll(want, "\n", "\r"),
+		"joined files":  textfile.BOM + "Malmö 🚲\n" + textfile.BOM + "second line\n",
+		"UTF-16LE":      encodeUTF16(textfile.BOM+crlf, binary.LittleEndian),
+		"UTF-16BE":      encodeUTF16(textfile.BOM+want, binary.BigEndian),
 	} {
 		if got, err := textfile.Clean([]byte(data)); err != nil || string(got) != want {
 			t.Errorf("%s: Clean = %q, %v; want %q", name, got, err, want)
 		}
 	}
 
-	for _, data := range []string{"", "P", "\xef\xbb", "Malm\xf6\n", "a\rb\n", "a\x00\n", "\x00\x00\x00\x00\x00\n"} {
+	for _, data := range []string{"", "P", "\xef\xbb", "Malm\xf6\n", "a\rb\n", strings.Repeat("a", 5000) + "\x00\n"} {
 		if got, err := textfile.Clean([]byte(data)); err != nil || string(got) != data {
 			t.Errorf("Clean(%q) = %q, %v; want it unchanged", data, got, err)
 		}
 	}
 }
 
-func TestRefusalsNameTheFormat(t *testing.T) {
+func TestBinaryFilesAreRefused(t *testing.T) {
 	t.Parallel()
-	for data, name := range map[string]string{
-		"\xff\xfe\x00\x00a\x00\x00\x00": "UTF-32",
-		"\xff\xfea\x00b":                "UTF-16",
-		"\xff\xfe\x3d\xd8a\x00":         "UTF-16",
-		"\xff\xfe\x3d\xd8":              "UTF-16",
-		"PK\x03\x04":                    "zip",
-		"\x28\xb5\x2f\xfd":              "zstd",
-		"\x1f\x8b":                      "gzip",
-		gzipped("some text")[:15]:       "gzip",
+	var tarred, zipped bytes.Buffer
+	errTar := tar.NewWriter(&tarred).WriteHeader(&tar.Header{Name: "orders.jsonl"})
+	if err := errors.Join(errTar, zip.NewWriter(&zipped).Close()); err != nil {
+		t.Fatal(err)
+	}
+
+	for name, data := range map[string]string{
+		"tar":                tarred.String(),
+		"zip":                zipped.String(),
+		"gzip":               gzipped("some text"),
+		"SQLite":             "SQLite format 3\x00\x10\x00",
+		"lines before zeros": "%PDF-1.7\n1 0 obj\nstream\nx\x9c\x00",
+		"UTF-32":             "\xff\xfe\x00\x00a\x00\x00\x00",
+		"unmarked UTF-16":    encodeUTF16("text\n", binary.LittleEndian),
 	} {
-		if got, err := textfile.Clean([]byte(data)); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%q: got %q, %v; want an error that names %s", data, got, err, name)
+		got, err := io.ReadAll(textfile.NewReader(strings.NewReader(data)))
+		if len(got) > 0 || !errors.Is(err, textfile.ErrNotText) {
+			t.Errorf("%s: got %q, %v; want only ErrNotText", name, got, err)
 		}
 	}
 }
@@ -100,7 +105,7 @@ func TestReadSecret(t *testing.T) {
 // The pipe stays open, so a reader that wants more than the line never returns.
 func TestReaderDoesNotWaitForTheNextLine(t *testing.T) {
 	t.Parallel()
-	for data, want := range map[string]string{"\n": "\n", "P\n": "P\n", "\xff\xfea\x00\n\x00": "a\n"} {
+	for data, want := range map[string]string{"ok\n": "ok\n", "\xff\xfea\x00\n\x00": "a\n"} {
 		r, w := io.Pipe()
 		go func() { _, _ = io.WriteString(w, data) }()
 		if got, err := bufio.NewReader(textfile.NewReader(r)).ReadString('\n'); err != nil || got != want {
@@ -112,13 +117,10 @@ func TestReaderDoesNotWaitForTheNextLine(t *testing.T) {
 func FuzzReader(f *testing.F) {
 	f.Add("Malmö 🚲\r\n")
 	f.Add("\xff\xfe\x3d\xd8")
-	f.Add(gzipped("text"))
-	f.Add(strings.Repeat("\x00", 148) + "000400" + strings.Repeat("\x00", 358)) // a tar header
 
 	f.Fuzz(func(t *testing.T, text string) {
 		_, _ = textfile.Clean([]byte(text))
-		_, _ = io.CopyN(io.Discard, textfile.NewReader(strings.NewReader(text)), 1<<20)
-		if !utf8.ValidString(text) {
+		if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
 			return
 		}
 		in := iotest.OneByteReader(strings.NewReader(encodeUTF16(textfile.BOM+text, binary.BigEndian)))

@@ -15,7 +15,7 @@ import (
 // defaultLimit is the largest record of a topic with default settings.
 const defaultLimit = 1 << 20
 
-// produce --raw stores any bytes that a line can have, and consume returns them unchanged.
+// produce --raw --input mixed stores any bytes that a line can have, and consume returns them unchanged.
 func TestLinesStayAsTheyAre(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
@@ -38,7 +38,7 @@ func TestLinesStayAsTheyAre(t *testing.T) {
 
 	for name, input := range inputs {
 		g.createTopic(name, 1, openapi.TopicConfig{})
-		cmd := exec.Command("oncelog", "produce", "--raw", "--url", g.url, name)
+		cmd := exec.Command("oncelog", "produce", "--raw", "--input", "mixed", "--url", g.url, name)
 		cmd.Stdin = strings.NewReader(input)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Errorf("%s: produce: %v\n%s", name, err, out)

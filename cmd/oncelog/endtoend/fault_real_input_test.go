@@ -139,7 +139,7 @@ func produceFile(t *testing.T, url, path string) error {
 	}
 	defer in.Close()
 
-	cmd := exec.Command("oncelog", "produce", "--raw", "--url", url, "source")
+	cmd := exec.Command("oncelog", "produce", "--raw", "--input", "text", "--url", url, "source")
 	cmd.Stdin = in
 	out, err := cmd.CombinedOutput()
 	t.Logf("produce: %s", out)

@@ -133,8 +133,6 @@ func TestProduceWarnsIfLinesAreNotRecords(t *testing.T) {
 		flags       Options
 		input, want string
 	}{
-		{Options{}, "[\n  {\n    \"id\": 1\n  }\n]\n", "line 1 begins JSON that is spread over several lines"},
-		{Options{}, "{}\n{\"a\": [\n1]}\n", "line 2 begins JSON"},
 		{
 			Options{},
 			"id,note\n1,\"ring \"\"twice\"\",\n\n2\nthen wait\"\n3,\"a\nb\"\n",

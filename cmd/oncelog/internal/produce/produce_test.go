@@ -13,7 +13,7 @@ func TestValuesAreNotHeldBack(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			in, out := io.Pipe()
 			defer out.Close()
-			p := c.startInputReader(in, 100)
+			p := c.startInputReader(in, 100, 0)
 			defer close(p.done)
 
 			go func() { _, _ = io.WriteString(out, "[\n{\"id\":1}") }()

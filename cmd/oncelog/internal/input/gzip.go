@@ -1,0 +1,44 @@
+package input
+
+import (
+	"bufio"
+	"compress/gzip"
+	"errors"
+	"fmt"
+	"io"
+)
+
+const gzipMagic = "\x1f\x8b"
+
+// A gzipReader decompresses its input if that is gzip, and otherwise passes it through. It decides in the first Read,
+// because looking at the input may block.
+type gzipReader struct {
+	in       *bufio.Reader
+	isOpen   bool
+	unpacked *gzip.Reader // nil if the input is not gzip
+	err      error        // the fault in the gzip data
+}
+
+func (r *gzipReader) Read(p []byte) (n int, err error) {
+	if !r.isOpen {
+		r.isOpen = true
+		// An error from Peek can be ignored, because the next read returns it again.
+		if head, _ := r.in.Peek(len(gzipMagic)); string(head) == gzipMagic {
+			r.unpacked, r.err = gzip.NewReader(r.in)
+		}
+	}
+
+	switch {
+	case r.err != nil:
+		err = r.err
+	case r.unpacked == nil:
+		return r.in.Read(p)
+	default:
+		n, err = r.unpacked.Read(p)
+	}
+
+	if err != nil && !errors.Is(err, io.EOF) {
+		err = fmt.Errorf("gzip data is damaged or cut off: %w", err)
+	}
+	return n, err
+}

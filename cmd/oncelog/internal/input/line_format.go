@@ -1,0 +1,120 @@
+package input
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"unicode/utf8"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/oncelog/oncelog/producer"
+)
+
+// This file holds all lines of an input to one format, JSON or text. If each line decided for itself, the version 1.10
+// in a text would become a number, and a broken line of JSON Lines would become text.
+
+// A lineFormat says how the lines of an input are stored.
+type lineFormat int
+
+const (
+	undecidedLines    lineFormat = iota // the input has had only blank lines, and the next other line decides
+	jsonLines                           // the first line was JSON, so all must be
+	inferredTextLines                   // the first line was text, so no line may be a JSON object
+	textLines                           // every line is text, whatever it contains
+	mixedLines                          // each line is JSON if it can be, and otherwise text
+)
+
+// initialLineFormat returns the format that the options impose, or undecidedLines.
+func initialLineFormat(o Options) lineFormat {
+	switch {
+	case o.Format == Text:
+		return textLines
+	case o.Format == Mixed, o.Format == Values:
+		return mixedLines
+	case o.IdempotencyKeyAt != nil: // the server refuses what is not JSON, unless the user has asked for any line
+		return mixedLines
+	}
+	return undecidedLines
+}
+
+// applyLineFormat sets the format of r's value, or returns an error if the value contradicts the input's format.
+// isStorableJSON is the result of [isJSON] for the value. The caller prefixes the error with a position.
+func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
+	if err := rd.checkLineFormat(bytes.TrimSpace(r.Value), isStorableJSON); err != nil {
+		isStored := rd.returned+int64(len(rd.pending)) < rd.opts.StoredRecords
+		if !isStored {
+			return err
+		}
+
+		// An earlier run has accepted this line. Stopping here would leave that import unable to resume.
+		rd.lineFormat = mixedLines
+		rd.checker.warnOfMixedImport(rd.at)
+	}
+
+	if isStorableJSON && (rd.lineFormat == jsonLines || rd.lineFormat == mixedLines) {
+		r.ValueFormat = producer.FormatJSON
+	}
+	return nil
+}
+
+// checkLineFormat lets the first value that is not blank decide the format, and checks later ones against it.
+func (rd *Reader) checkLineFormat(value []byte, isStorableJSON bool) error {
+	if len(value) == 0 {
+		return nil
+	}
+	isValidJSON := isStorableJSON || string(value) == "null"
+
+	switch {
+	case rd.lineFormat == undecidedLines && isValidJSON:
+		rd.lineFormat = jsonLines
+	case rd.lineFormat == undecidedLines && beginsLikeJSONRecord(value):
+		return fmt.Errorf("begins like JSON, but is not valid: %w; %s", explainInvalidJSON(value), invalidJSONHint(value))
+	case rd.lineFormat == undecidedLines:
+		rd.lineFormat = inferredTextLines
+	case rd.lineFormat == jsonLines && !isValidJSON:
+		return fmt.Errorf("is not valid JSON, although the first line is: %w; %s",
+			explainInvalidJSON(value), invalidJSONHint(value))
+	case rd.lineFormat == inferredTextLines && isStorableJSON && value[0] == '{':
+		return errors.New("is a JSON object, although the first line is text; " + useTextOrMixedHint)
+	}
+	return nil
+}
+
+const useTextOrMixedHint = "--input text stores every line as text, and --input mixed stores only valid JSON as JSON"
+
+// beginsLikeJSONRecord reports whether a line was probably meant as a JSON object or array. A bracket alone is not
+// enough, because many logs begin their lines with one.
+func beginsLikeJSONRecord(line []byte) bool {
+	isSeveralValues := line[0] == '[' && !looksLikeLogLine(line)
+	return line[0] == '{' || isSeveralValues || arrayOfObjects.Match(line) || startsMultilineJSON(line)
+}
+
+// explainInvalidJSON says why a value cannot be stored as JSON.
+func explainInvalidJSON(value []byte) error {
+	if !utf8.Valid(value) {
+		return errors.New("it is not UTF-8; " + convertToUTF8Hint)
+	}
+	if fault := SyntaxFault(value); fault != nil {
+		return fault
+	}
+
+	_, err := jsontext.NewDecoder(bytes.NewBuffer(value)).ReadValue()
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return fmt.Errorf("at %.100s: %w", syntax.JSONPointer, syntax.Err) // such as a name that an object has twice
+	}
+	return errors.New("it is nested too deeply")
+}
+
+// invalidJSONHint names the --input that accepts a line that is not one JSON value.
+func invalidJSONHint(line []byte) string {
+	if needsValuesFormat(line) {
+		return useValuesHint + ", " + useTextOrMixedHint
+	}
+	return useTextOrMixedHint
+}
+
+// needsValuesFormat reports whether a line has a part of a JSON value, or several values.
+func needsValuesFormat(line []byte) bool {
+	return startsMultilineJSON(line) || errors.Is(SyntaxFault(line), errSeveralValues) && !looksLikeLogLine(line)
+}
