@@ -11,6 +11,7 @@ import traceback
 from pathlib import Path
 
 import failures  # noqa: F401 (it adds its scenarios)
+import mistakes  # noqa: F401 (it adds its scenarios)
 import outages  # noqa: F401 (it adds its scenarios)
 import shared_commits  # noqa: F401 (it adds its scenarios)
 import traefik  # noqa: F401 (it adds its scenarios)
@@ -19,7 +20,7 @@ from stage import PATIENCE, Stage
 
 HERE = Path(__file__).resolve().parent
 KINDS = ["go", "python", "asyncio", "typescript", "push"]
-SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py", "failures.py", "traefik.py"]
+SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py", "failures.py", "mistakes.py", "traefik.py"]
 SLOW = "/slow"  # ends the name of a scenario that is played on a slow stage
 
 

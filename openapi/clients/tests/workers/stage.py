@@ -7,7 +7,8 @@ instead the key, followed by that many spaces.
 
 With `writer`, a call that succeeds then copies its record with a second client, and fails if that write does. The
 record's key says how: with "send", with "append", or else in a transaction. The option has the `topic`, and that
-client's `url` and producer `name`, which may be null.
+client's `url` and producer `name`, which may be null. The key "unawaited" is a send for which the call does not wait.
+TypeScript makes that with the worker's own client.
 
 With `changes_records`, a call changes its record before it fails.
 
@@ -361,7 +362,8 @@ class Stage(contextlib.AsyncExitStack):
     async def start(self, handler, line=None, url=None, **options):
         """Starts a worker or a push. Go's worker retries only if it is given one of the options for that."""
         options = {"concurrency": 16, "retry_delay": 1, **options}
-        program = (Push if self.kind == "push" else Worker)(self, handler, options["concurrency"])
+        places = options["concurrency"] * options.get("workers", 1)
+        program = (Push if self.kind == "push" else Worker)(self, handler, places)
         if self.slow and not line:
             line = self.line()
         url = await self.listen(line.serve) if line else url or f"http://127.0.0.1:{self.port}"

@@ -72,6 +72,8 @@ func write(ctx context.Context, p *producer.Producer, r producer.Stored, result 
 	switch string(r.Key) {
 	case "send":
 		_, err = p.Send(ctx, result).Wait(ctx)
+	case "unawaited":
+		p.Send(ctx, result)
 	case "append":
 		_, err = p.Append(ctx, result, strconv.FormatInt(r.Offset, 10))
 	default:

@@ -28,6 +28,7 @@ function change(record) {
 function write({ key, offset, value, headers }) {
   const to = writer.topic.replace("{key}", key);
   if (key === "send") return writerClient.send(to, value, { headers });
+  if (key === "unawaited") return void log.send(to, value, { headers });
   if (key === "append") return writerClient.append(to, value, { headers, idempotencyKey: String(offset) });
   return writerClient.transaction((tx) => tx.send(to, value, { headers }));
 }

@@ -54,6 +54,8 @@ def write(record):
     copy = {"topic": writer["topic"].format(key=record.key), "value": record.value, "headers": record.headers}
     if record.key == "send":
         writer_client.send(**copy).result()
+    elif record.key == "unawaited":
+        writer_client.send(**copy)
     elif record.key == "append":
         writer_client.append(**copy, idempotency_key=str(record.offset))
     else:
