@@ -14,6 +14,9 @@ func Unsupported() error {
 // NoLocal refuses the operations of [Local]. An engine embeds it for those that it lacks.
 type NoLocal struct{}
 
+// CommitEach implements [Local].
+func (NoLocal) CommitEach(context.Context, []Unit) ([]Result, error) { return nil, Unsupported() }
+
 // Roll implements [Local].
 func (NoLocal) Roll(context.Context, Partition) (PartitionInfo, error) {
 	return PartitionInfo{}, Unsupported()

@@ -25,11 +25,15 @@ func FuzzAppends(f *testing.F) {
 	f.Add([]byte(`{"appends":[` + start + `0,"batchBase64":"` + binary + `","records":[]},` +
 		start + `1,"bookmark":"b","batchBase64":null,"records":[{"valueBase64":"AAAAAAAAAAAA"}]}]}`))
 	f.Add([]byte("\ufeff" + `{"appends":[` + start + `0},null]}`))
+	const keyed = `{"topic":"t","partition":0,"idempotencyKey":"\u00e9 k","records":[{"value":1}]}`
+	f.Add([]byte(`{"appends":[` + keyed + `,` + keyed + `]}`))
 
 	f.Fuzz(func(t *testing.T, body []byte) {
-		appends, base64Overhead, err := codec.Appends(bytes.Clone(body))
-		if base64Overhead < 0 || base64Overhead > len(body)/4 {
-			t.Fatalf("the overhead of base64 is %d, want at most a quarter of the body's %d bytes", base64Overhead, len(body))
+		items, err := codec.Appends(bytes.Clone(body))
+		appends := items.Appends
+		const maxKeyedOverhead = 600
+		if limit := len(body)/4 + maxKeyedOverhead*len(items.Keys); items.Overhead < 0 || items.Overhead > min(limit, len(body)) {
+			t.Fatalf("the overhead is %d of the body's %d bytes, want at most %d", items.Overhead, len(body), limit)
 		}
 		if err != nil {
 			if status := problem.Status(err); status < http.StatusBadRequest || status >= http.StatusInternalServerError {
@@ -41,6 +45,7 @@ func FuzzAppends(f *testing.F) {
 		var want struct {
 			Appends []struct {
 				Topic               string
+				IdempotencyKey      string
 				Partition           int
 				PID, Epoch, BaseSeq int64
 				Records             json.RawMessage
@@ -57,7 +62,11 @@ func FuzzAppends(f *testing.F) {
 			got := appends[i]
 			at := store.Partition{Topic: item.Topic, Number: item.Partition}
 			producer := store.ProducerSeq{ID: item.PID, Epoch: item.Epoch, BaseSeq: item.BaseSeq}
-			if got.Partition != at || *got.Producer != producer || seen[at] {
+			if item.IdempotencyKey != "" {
+				if got.Partition != at || got.Producer != nil || items.Keys[i].Text != item.IdempotencyKey {
+					t.Fatalf("item %d is %+v with the key %+v, want %+v", i, got, items.Keys[i], item)
+				}
+			} else if got.Partition != at || *got.Producer != producer || seen[at] {
 				t.Fatalf("item %d is %v of %v, want %v of %v, only once", i, got.Partition, got.Producer, at, producer)
 			}
 			seen[at] = true
