@@ -50,6 +50,9 @@ func TestHeadlineMentionsAGapUntilItIsFilled(t *testing.T) {
 		wantHeadline("Ready, but records may be missing.")
 
 		appendTo(t, s, 0, pid, 0, 4, 23, http.StatusOK)
+		wantFindings(t, nextStatus(t, s), "ok", "sequence 27 is missing")
+
+		appendTo(t, s, 0, pid, 0, 27, 1, http.StatusOK)
 		wantHeadline("Nothing lost, nothing doubled.")
 	})
 }

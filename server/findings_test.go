@@ -96,7 +96,7 @@ func TestFindingsCountProducers(t *testing.T) {
 		time.Sleep(time.Second)
 		checkFindings(t, s, 503, "out-of-order-sequence")
 
-		appendTo(t, s, 0, pid, 0, 1, 9, http.StatusOK)
+		appendTo(t, s, 0, pid, 0, 1, 10, http.StatusOK)
 		time.Sleep(time.Second)
 		checkFindings(t, s, 200, `"level":"over"`)
 	})
