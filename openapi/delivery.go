@@ -49,7 +49,7 @@ type ConsumerDelivery struct {
 	// When the oldest unprocessed record arrived.
 	OldestWaitingAt string `json:"oldestWaitingAt" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
 	// The growth of the lag in records per second, averaged over about the last minute. It is negative while
-	// the consumer catches up, and absent until it has been measured.
+	// the consumer catches up, 0 if the lag only goes up and down, and absent until it has been measured.
 	LagPerSecond *float64 `json:"lagPerSecond,omitzero" example:"-4.9"`
 	// The estimated time until the consumer has caught up, in milliseconds. Present only while both the lag and
 	// the age of the oldest unprocessed record are decreasing.

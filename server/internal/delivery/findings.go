@@ -10,6 +10,7 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/status"
+	"github.com/oncelog/oncelog/server/internal/traits"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -44,7 +45,7 @@ func (s *consumerStatus) diagnoseLag(c *store.Consumer, sc *scan) []openapi.Find
 		// report it as behind.
 		return nil
 	case s.push != nil:
-		return []openapi.Finding{s.newWebhookLagFinding()}
+		return []openapi.Finding{s.newWebhookLagFinding(sc)}
 	case s.scheduled || sc.now.Sub(s.laggingSince) < sc.stuckAfter:
 		// Old records are no cause for an alert if the consumer is a scheduled job, or has only just begun to
 		// lag, as after a seek to an earlier offset.
@@ -71,15 +72,22 @@ func (s *consumerStatus) newFinding(code, format string) openapi.Finding {
 	}
 }
 
-func (s *consumerStatus) newWebhookLagFinding() openapi.Finding {
+func (s *consumerStatus) newWebhookLagFinding(sc *scan) openapi.Finding {
 	f := s.newFinding(status.CodePushBehind, "The push %q of topic %q is behind: %s")
 	why := s.push.Explain()
 	f.Cause = why.Cause
 	f.Key = why.Key
 	f.Sentence = strings.TrimSpace(f.Sentence + " " + why.Sentence)
-	f.Advice = cmp.Or(why.Advice,
-		"Only the server that sends its records knows why, so on a cluster, look at the other gateways' status pages.")
+	f.Advice = cmp.Or(why.Advice, s.adviseLookingAtPush(sc))
 	return f
+}
+
+// adviseLookingAtPush says where to find out what holds a push up.
+func (s *consumerStatus) adviseLookingAtPush(sc *scan) string {
+	if traits.Of(sc.engine).SharedByServers {
+		return "Only the gateway that sends its records knows why, so also look at the other gateways' status pages."
+	}
+	return fmt.Sprintf("To see its latest attempts, run %s.", s.formatCLICommand("push show", ""))
 }
 
 // formatCLICommand returns an oncelog command line with this consumer's topic and name as its arguments.

@@ -19,6 +19,7 @@ const maxStuckFindings = 8
 // lags.
 type stalledPartition struct {
 	offset, generation int64
+	done               int64 // how many later records were finished at the last scan
 	since              time.Time
 	lastHolder         string // the member that was last seen to hold the partition at this offset, if any
 	// firstUse and lastUse are when a worker was first and last seen to lease the partition at the current
@@ -38,10 +39,12 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 		}
 
 		stall, known := s.stalls[p.Partition]
-		stall.updateFromScan(p, known, sc)
+		// While its target fails, a push tries its newest records first. Its position then stays, but it is not stuck.
+		isPushProgressing := s.push != nil && p.Done.Count() != stall.done
+		stall.updateFromScan(p, known && !isPushProgressing, sc)
 		lagging[p.Partition] = stall
 		if stall.lastUse.Sub(stall.firstUse) >= sc.stuckAfter && len(findings) < maxStuckFindings {
-			findings = append(findings, s.newStuckPartitionFinding(p, &stall))
+			findings = append(findings, s.newStuckPartitionFinding(p, &stall, sc))
 		}
 	}
 
@@ -50,18 +53,18 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 }
 
 // updateFromScan records the partition's current committed offset, and whether a worker is using the partition.
-// wasLagging says whether the partition also lagged in the previous scan.
-func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, wasLagging bool, sc *scan) {
+// If mayBeStalled is false, as when the partition did not lag in the previous scan, the stall begins now.
+func (s *stalledPartition) updateFromScan(p *store.ConsumerPosition, mayBeStalled bool, sc *scan) {
 	// A failing worker may take and release the partition's lease between two scans. The changed lease
 	// generation reveals that, so it also counts as use.
-	inUse := p.Holder != "" || wasLagging && p.Generation != s.generation
-	if !wasLagging || s.offset != p.NextOffset {
+	inUse := p.Holder != "" || mayBeStalled && p.Generation != s.generation
+	if !mayBeStalled || s.offset != p.NextOffset {
 		*s = stalledPartition{offset: p.NextOffset, since: sc.now}
 	} else if !inUse && sc.now.Sub(s.lastUse) >= sc.stuckAfter {
 		s.firstUse, s.lastUse = time.Time{}, time.Time{}
 	}
 
-	s.generation, s.lastHolder = p.Generation, cmp.Or(p.Holder, s.lastHolder)
+	s.generation, s.done, s.lastHolder = p.Generation, p.Done.Count(), cmp.Or(p.Holder, s.lastHolder)
 	if inUse {
 		s.firstUse, s.lastUse = cmp.Or(s.firstUse, sc.now), sc.now
 	}
@@ -79,7 +82,9 @@ func (s *consumerStatus) describeHolder(p *store.ConsumerPosition, stall *stalle
 	return fmt.Sprintf(" The member %q holds the partition.", p.Holder)
 }
 
-func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, stall *stalledPartition) openapi.Finding {
+func (s *consumerStatus) newStuckPartitionFinding(
+	p *store.ConsumerPosition, stall *stalledPartition, sc *scan,
+) openapi.Finding {
 	since := stall.firstUse
 
 	// The advice covers several cases, because the server cannot see whether the workers have a dead-letter
@@ -94,9 +99,8 @@ func (s *consumerStatus) newStuckPartitionFinding(p *store.ConsumerPosition, sta
 	advice := "Its workers take the partition, but commit no progress, so the later records wait." + remedy
 	switch {
 	case s.push != nil:
-		advice = "Its push gets no further than this record. " +
-			"Only the server that sends it knows why, so on a cluster, " +
-			"look at the other gateways' status pages. If the target takes this long, raise --stuck-after."
+		advice = "Its push gets no further than this record. " + s.adviseLookingAtPush(sc) +
+			" If the target takes this long, raise --stuck-after."
 	case p.Holder != "" && !s.activeAt.After(since):
 		advice = fmt.Sprintf("A worker holds the partition, but has given no sign of life since %s. "+
 			"It is busy with this record, or it has died. "+

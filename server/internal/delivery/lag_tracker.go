@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"math"
-	"slices"
 	"time"
 
 	"github.com/oncelog/oncelog/store"
@@ -78,17 +77,6 @@ func (t *lagTracker) addSample(
 func (t *lagTracker) lastSample() lagSample { return t.samples[len(t.samples)-1] }
 func (t *lagTracker) lag() int64            { return t.lastSample().lag }
 
-// sampleFromSecondsAgo goes back at least [maxCommitGap] from the latest lag sample, and returns the first
-// sample that it finds. If the history is too short, it returns the oldest sample.
-func (t *lagTracker) sampleFromSecondsAgo() lagSample {
-	for _, s := range slices.Backward(t.samples) {
-		if t.lastSample().at.Sub(s.at) >= maxCommitGap {
-			return s
-		}
-	}
-	return t.samples[0]
-}
-
 // lagGrowthPerSecond returns the change of the lag in records per second, or nil if the samples span too little
 // time.
 func (t *lagTracker) lagGrowthPerSecond() *float64 {
@@ -114,28 +102,13 @@ func (t *lagTracker) estimateCatchUpTime() time.Duration {
 	return time.Duration(min(seconds, longest.Seconds())) * time.Second
 }
 
-// rateOfChange returns the change per second of a metric, such as the lag, over [trendWindow]. known is false if the
-// samples span less than [minTrendWindow].
-//
-// If the metric has been falling since a peak, the rate is measured from that peak, because a past burst says nothing
-// about how fast the backlog drains. If the metric has stopped falling, only the recent samples are used.
-// Otherwise a killed worker would appear to be catching up for another minute.
+// rateOfChange returns the trend of a metric, such as the lag, over [trendWindow]. See [series.trend].
 func (t *lagTracker) rateOfChange(metric func(lagSample) float64) (perSecond float64, known bool) {
-	peak := len(t.samples) - 1
-	for peak > 0 && metric(t.samples[peak-1]) >= metric(t.samples[peak]) {
-		peak--
+	s := make(series, len(t.samples))
+	for i, sample := range t.samples {
+		s[i] = point{sample.at, metric(sample)}
 	}
-
-	from, to := t.samples[0], t.lastSample()
-	if p := t.samples[peak]; metric(p) > metric(to) && to.at.Sub(p.at) >= minTrendWindow {
-		from = p
-	}
-	if r := t.sampleFromSecondsAgo(); metric(from) > metric(to) && metric(r) <= metric(to) && !r.at.Before(from.at) {
-		from = r
-	}
-
-	passed := to.at.Sub(from.at)
-	return (metric(to) - metric(from)) / passed.Seconds(), passed >= minTrendWindow
+	return s.trend()
 }
 
 func totalLag(c *store.Consumer) (lag int64) {

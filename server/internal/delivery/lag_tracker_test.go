@@ -1,8 +1,11 @@
 package delivery
 
 import (
+	"cmp"
 	"testing"
 	"time"
+
+	"github.com/oncelog/oncelog/store"
 )
 
 func TestLagGrowthPerSecond(t *testing.T) {
@@ -26,6 +29,33 @@ func TestLagGrowthPerSecond(t *testing.T) {
 		}
 		if got := *b.lagGrowthPerSecond(); got != c.want {
 			t.Errorf("%s: %v a second, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+// The lag of a worker that commits rarely goes up and down, but its trend stays the same from one scan to the next.
+func TestTrendIsSteadyBetweenCommits(t *testing.T) {
+	t.Parallel()
+	const arrivalsPerSecond = 50
+	for _, secondsPerCommit := range []int64{4, 5, 7, 12} {
+		for _, c := range []struct {
+			handledPerSecond int64
+			wantSign         int
+		}{{50, 0}, {20, 1}, {90, -1}} {
+			var b lagTracker
+			for second := int64(0); second < 200; second += 2 {
+				handled := second / secondsPerCommit * secondsPerCommit * c.handledPerSecond
+				lag := 10_000 + second*arrivalsPerSecond - handled
+				b.addSample(&store.Consumer{Partitions: []store.ConsumerPosition{{Lag: lag}}}, time.Unix(second, 0), 0)
+
+				if second < 3*secondsPerCommit {
+					continue
+				}
+				if got := *b.lagGrowthPerSecond(); cmp.Compare(got, 0) != c.wantSign {
+					t.Errorf("handling %d a second with a commit every %d s: the trend after %d s is %v, want the sign %d",
+						c.handledPerSecond, secondsPerCommit, second, got, c.wantSign)
+				}
+			}
 		}
 	}
 }

@@ -128,8 +128,11 @@ func (p *Push) targetAcceptsOtherRecords() bool { return p.LastAccepted.After(p.
 // of recent successes does not prove that: when traffic is low, the only requests may be the retries for one
 // failing customer.
 func (p *Push) targetFailsAllRecords() bool {
-	if p.Record == nil || !p.LastFailure.At.After(p.LastAccepted) {
+	if !p.LastFailure.At.After(p.LastAccepted) {
 		return false
+	}
+	if p.Record == nil {
+		return p.CircuitBreakerOpen // no record stays failing if each becomes a dead letter at its first attempt
 	}
 
 	// With a concurrency above 1, require several records to be failing at the same time, which means that
