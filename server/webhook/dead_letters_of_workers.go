@@ -102,7 +102,7 @@ func (s *Service) registerClientDeadLetterTopic(
 	return s.updateDeadLetterStates(ctx, &t, commit.Consumer, func(old *letters.States) (*letters.States, error) {
 		states := letters.States{Topic: dead.Name, TopicID: dead.ID, WrittenByClient: true}
 		if old != nil && old.TopicID == dead.ID {
-			states.Resolved, states.Erased = old.Resolved, old.Erased
+			states.Resolved, states.Erased, states.RetryTopics = old.Resolved, old.Erased, old.RetryTopics
 		}
 		return &states, nil
 	})

@@ -43,5 +43,11 @@ func (v ConsumerView) FlagErased(originals []Position) *States {
 			erased[number] = []offsetRangeState{{ranges[0].first, ranges[len(ranges)-1].last, recordErased}}
 		}
 	}
-	return &States{Topic: v.snapshot.topic, TopicID: v.snapshot.topicID, Resolved: v.states.Resolved, Erased: erased}
+	return &States{
+		Topic:       v.snapshot.topic,
+		TopicID:     v.snapshot.topicID,
+		Resolved:    v.states.Resolved,
+		Erased:      erased,
+		RetryTopics: v.states.RetryTopics,
+	}
 }

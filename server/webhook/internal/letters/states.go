@@ -41,6 +41,9 @@ type States struct {
 	// Erased holds, for each partition, the sorted offset ranges of the dead letters whose original record was
 	// erased. See [ConsumerView.FlagErased].
 	Erased map[int][]offsetRangeState `json:"erased,omitempty"`
+	// RetryTopics lists the last few topics to which retries have copied records. An empty name stands for the
+	// unknown topics of dead letters that were resent without such a note.
+	RetryTopics []string `json:"retryTopics,omitempty"`
 }
 
 // An offsetRangeState assigns one state, such as resent or dismissed, to all of a consumer's dead letters in an
