@@ -283,7 +283,7 @@ var docsAll = flag.Bool("docs.all", false, "whether TestDocsExamplesWork tries e
 
 // TestDocsExamplesWork stores numbered records and then clicks other operations, in the order of the page, with
 // nothing but the examples that are filled in, on a small screen. The server has been used
-// before: a topic has the name that the document gives, and producer ID 0 is taken.
+// before: a topic has the name that the document gives, and another producer has an ID.
 func TestDocsExamplesWork(t *testing.T) {
 	testrun.Long(t)
 	p := openDocs(t)
@@ -444,7 +444,8 @@ func TestDocsBatchFormIsShort(t *testing.T) {
 	p.open()
 	topic := eval[string](p, `document.querySelector("#topic").textContent`)
 	p.send(http.MethodPut, "/topics/"+topic, "{}", http.Header{})
-	p.send(http.MethodPost, "/producers", "", http.Header{})
+	pid := p.allocateProducer()
+	p.open()
 
 	const form = `document.querySelector("#operations-records-appendBatch")`
 	find := func(selector string) string { return fmt.Sprintf("%s.querySelector(%q)", form, selector) }
@@ -475,7 +476,7 @@ func TestDocsBatchFormIsShort(t *testing.T) {
 	p.waitFor(find(".live-responses-table"))
 	curl := eval[string](p, find(".curl")+`.textContent.replace(/\\\n */g, "")`)
 	want := "curl -X 'POST' '" + p.url + "/topics/" + topic + "/partitions/0/batches' -H 'Content-Type: application/json' " +
-		`-d '{"pid":0,"epoch":0,"baseSeq":0,"records":[{"value":"a"},{"value":"b"},{"value":"c"}]}'`
+		`-d '{"pid":` + pid + `,"epoch":0,"baseSeq":0,"records":[{"value":"a"},{"value":"b"},{"value":"c"}]}'`
 	if curl != want {
 		t.Errorf("got the command\n%s\nwant\n%s", curl, want)
 	}

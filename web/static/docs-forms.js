@@ -3,7 +3,7 @@
 
 /**
  * @typedef {{name: string, required?: boolean, description: string, example?: unknown, schema: Record<string, unknown>, "x-folded"?: number}} Parameter
- * @typedef {{description: string, parameters: Parameter[], requestBody: {content: Record<string, {example: unknown}>}}} Operation
+ * @typedef {{description: string, parameters: Parameter[], requestBody: {description: string, content: Record<string, {example: unknown}>}}} Operation
  * @typedef {{getIn(path: string[]): unknown, deleteIn(path: string[]): ImmutableMap}} ImmutableMap
  * @typedef {{Fragment: unknown, createElement(...args: unknown[]): unknown, useState(first: boolean): [boolean, (next: boolean) => void]}} React
  */
@@ -25,9 +25,36 @@ export function simplifyForms(spec) {
 
   const appendBatch = spec.paths["/topics/{topic}/partitions/{partition}/batches"].post;
   appendBatch.requestBody.content["application/json"].example = structuredClone(shortBatch);
+  appendBatch.requestBody.description = "The records. Get a producer id first, and this page fills in `pid`.";
   for (const operation of [appendBatch, spec.paths["/topics/{topic}/records"].post]) {
     foldDescription(operation);
     foldParameters(operation);
+  }
+}
+
+/**
+ * @typedef {object} SwaggerUI
+ * @property {{requestBodyValue(path: string, method: string): unknown}} oas3Selectors
+ * @property {{setRequestBodyValue(change: {value: string, pathMethod: string[]}): void}} oas3Actions
+ */
+
+/**
+ * Puts a new producer id into the bodies of the forms that have been opened, which no longer follow the document's
+ * examples. All else that the user has typed stays, including any other id.
+ * @param {SwaggerUI} ui
+ * @param {{paths: Record<string, Record<string, Operation>>}} spec
+ * @param {number} old
+ * @param {number} pid
+ */
+export function replaceProducerID(ui, spec, old, pid) {
+  const oldField = new RegExp(`("pid"\\s*:\\s*)${old}\\b`, "g");
+  for (const [path, methods] of Object.entries(spec.paths)) {
+    for (const method of Object.keys(methods)) {
+      const body = ui.oas3Selectors.requestBodyValue(path, method);
+      if (typeof body === "string") {
+        ui.oas3Actions.setRequestBodyValue({ value: body.replace(oldField, (_, name) => name + pid), pathMethod: [path, method] });
+      }
+    }
   }
 }
 

@@ -1,6 +1,7 @@
 // Shows the OpenAPI document of this server with Swagger UI, and lets it be tried.
 
-import { formsPlugin, simplifyForms } from "./docs-forms.js";
+import { formsPlugin, replaceProducerID, simplifyForms } from "./docs-forms.js";
+import { storedText } from "./storage.js"; // the server has the status page's scripts in the same folder
 
 // The path of the server without the last slash: "", or "/log" behind a proxy.
 const root = new URL(".", location.href).pathname.slice(0, -1);
@@ -51,9 +52,18 @@ document.addEventListener("themechange", paint);
 paint();
 
 // The examples must work on any server. So they use a topic of their own, and the last producer id
-// that was allocated on this page.
-const topic = `docs-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+// that was allocated on this page. Both are kept until the tab is closed.
+const storedTopic = storedText("sessionStorage", `oncelog.docs.topic${root}`);
+const storedID = storedText("sessionStorage", `oncelog.docs.pid${root}`);
+const topic = storedTopic.get() || `docs-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+storedTopic.set(topic);
 let spec;
+
+function useProducerID(pid) {
+  storedID.set(String(pid));
+  use(pid);
+  document.getElementById("producer").textContent = `The examples use yours, ${pid}.`;
+}
 
 function use(pid, part = spec) {
   for (const [name, value] of Object.entries(part)) {
@@ -75,6 +85,9 @@ async function show() {
   spec.paths["/topics/{topic}/records"].post.parameters.find((p) => p.name === "Idempotency-Key").example = "order-17";
   simplifyForms(spec);
   document.getElementById("topic").textContent = topic;
+  if (storedID.get() !== "") {
+    useProducerID(Number(storedID.get()));
+  }
   const ui = SwaggerUIBundle({
     spec,
     dom_id: "#operations",
@@ -91,8 +104,10 @@ async function show() {
     showMutatedRequest: false,
     responseInterceptor(response) {
       if (response.status === 201 && new URL(response.url).pathname === `${root}/producers`) {
-        use(response.obj.pid);
+        const old = Number(storedID.get()); // without one, the examples have 0
+        useProducerID(response.obj.pid);
         ui.specActions.updateJsonSpec(structuredClone(spec));
+        replaceProducerID(ui, spec, old, response.obj.pid);
       }
       return response;
     },
