@@ -25,6 +25,12 @@ test("quotes protect a text", () => {
   assert.deepEqual(parseSearch('""', true), { selection: null });
 });
 
+test("a star in quotes is literal", () => {
+  assert.deepEqual(parseSearch('key="star*"', true).selection, { contains: undefined, key: "star*", where: [] });
+  selects("key=star*", undefined, "key=star*");
+  selects('key="star*" key=b header:a="*"', undefined, "key=star**", "key=b", "header:a=**");
+});
+
 test("other quotes are part of the text", () => {
   for (const text of ['"type":"refund"', '"type": "refund"', 'say "hello"', '"open', "O'Brien's", 'msg="no key=3 here"']) {
     selects(text, text);

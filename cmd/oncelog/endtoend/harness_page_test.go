@@ -21,7 +21,6 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/oncelog/oncelog/store/storetest/testenv"
-	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // markup is a text that would become HTML elements if the page failed to escape it.
@@ -97,18 +96,6 @@ func openPage(t *testing.T, g *serverProcess) *page {
 	p.setViewport(1440, 900)
 	p.do(chromedp.Navigate(p.url + "/"))
 	return p
-}
-
-// newPageServer starts a server for a browser test and marks the test as parallel. A tab takes seconds of CPU time, so
-// the test is skipped except in long runs and when screenshots are taken. It is also skipped without a browser.
-func newPageServer(t *testing.T, flags ...string) *serverProcess {
-	t.Helper()
-	if os.Getenv(screenshotsVariable) == "" {
-		testrun.Long(t)
-	}
-	testenv.FindChromium(t)
-	t.Parallel()
-	return newServerProcess(t, flags...)
 }
 
 // watch records the browser events that fail the test. Violations of the content security policy arrive as log entries.

@@ -13,8 +13,6 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
-	"github.com/oncelog/oncelog/store/storetest/testenv"
-	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
 
 // brokenHandler is a push target that refuses all records, with markup in its response, until it is repaired.
@@ -65,10 +63,7 @@ func (b *brokenHandler) wantResent(t *testing.T, indexes ...int) {
 // evt_0, evt_1 and so on in the topic "payments". It opens the page with an admin's token.
 func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
-	testrun.Long(t)
-	testenv.FindChromium(t)
-	t.Parallel()
-	g, handler := newServerWithAuth(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
+	g, handler := newPageServerWithAuth(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
 

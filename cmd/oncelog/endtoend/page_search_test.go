@@ -58,8 +58,8 @@ func TestPageSearchesAndExports(t *testing.T) {
 		t.Errorf("the export of the matches is %q, want a header and Anna's record", csv)
 	}
 	if !eval[bool](p,
-		`fetch(document.querySelector('[data-export="csv"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
-		t.Error("the CSV is not the one for spreadsheets, which begins with a byte order mark")
+		`fetch(document.querySelector('[data-export="spreadsheet"]').href).then((a) => a.arrayBuffer()).then((b) => new Uint8Array(b)[0] === 0xEF)`) {
+		t.Error("the CSV for spreadsheets does not begin with a byte order mark")
 	}
 
 	p.search("body:/type=invoice.*")

@@ -1,7 +1,8 @@
 // Buttons that change something, and the question that comes before a change which is hard to undo.
 
 import { h, replace } from "./dom.js";
-import { failure } from "./view.js";
+import { singlePress } from "./press.js";
+import { pastFailure } from "./view.js";
 
 /** @typedef {string | Node | false | null} Content */
 
@@ -13,8 +14,8 @@ import { failure } from "./view.js";
  * @returns {HTMLButtonElement}
  */
 export function action(name, report, task) {
-  const button = h("button", { type: "button", class: "small-button", onclick }, name);
-  async function onclick() {
+  const button = h("button", { type: "button", class: "small-button", ...singlePress(run) }, name);
+  async function run() {
     // The attribute disabled would take the focus away from the button.
     if (button.ariaDisabled === "true") {
       return;
@@ -23,7 +24,7 @@ export function action(name, report, task) {
     try {
       await task();
     } catch (error) {
-      replace(report, failure(error));
+      replace(report, pastFailure(error));
     } finally {
       button.ariaDisabled = null;
     }
@@ -43,19 +44,25 @@ export function ask(question, verb, ...content) {
     event.preventDefault();
     dialog.close("agreed");
   };
-  const cancel = () => dialog.close();
+  const cancel = h("button", { type: "button", ...singlePress(() => dialog.close()) }, "Cancel");
   /** @type {HTMLDialogElement} */
   const dialog = h("dialog", { "aria-labelledby": "question" }, h("form", { class: "part", onsubmit },
     h("h2", { id: "question" }, question), content,
-    h("div", { class: "buttons" }, h("button", { type: "button", onclick: cancel }, "Cancel"), h("button", { class: "danger" }, verb))));
+    h("div", { class: "buttons" }, cancel, h("button", { class: "danger", ...singlePress() }, verb))));
   document.body.append(dialog);
   dialog.showModal();
-  window.addEventListener("hashchange", cancel); // the question was about the view that the user has left
   return new Promise((resolve) => {
     dialog.addEventListener("close", () => {
-      window.removeEventListener("hashchange", cancel);
       dialog.remove();
       resolve(dialog.returnValue === "agreed");
     });
   });
+}
+
+/**
+ * Cancels the open question, which is about a view that is going away.
+ * @returns {void}
+ */
+export function cancelQuestion() {
+  document.querySelector("dialog")?.close();
 }

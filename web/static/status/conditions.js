@@ -1,6 +1,6 @@
 // The text of the search box: what it selects, and how to tell the user that.
 
-/** @typedef {{contains?: string, where: string[], from?: string}} Selection parameters of a read */
+/** @typedef {{contains?: string, key?: string, where: string[], from?: string}} Selection parameters of a read */
 
 import { breakable, h } from "./dom.js";
 import { dateTime, parseTime } from "./format.js";
@@ -31,8 +31,9 @@ export function parseSearch(text, whole) {
   const [leading, ...conditions] = [0, ...starts].map((start, i) => text.slice(start, starts[i]).trim());
   /** @type {Selection} */
   const selection = { contains: unquote(leading) || undefined, where: [] };
+  const hasOneKey = conditions.filter((condition) => condition.startsWith("key")).length === 1;
   for (const condition of conditions) {
-    const mistake = addCondition(selection, condition, whole);
+    const mistake = addCondition(selection, condition, whole, hasOneKey);
     if (mistake !== undefined) {
       return { selection: null, mistake };
     }
@@ -55,18 +56,29 @@ export function quote(text) {
  * @param {Selection} selection
  * @param {string} condition
  * @param {boolean} whole
+ * @param {boolean} hasOneKey the search has exactly one condition on the key
  * @returns {string | undefined} what is wrong with the condition
  */
-function addCondition(selection, condition, whole) {
+function addCondition(selection, condition, whole, hasOneKey) {
   const [, place, space, sign, rest] = comparison.exec(condition) ?? [];
   if (sign !== "=") {
     return `In ${condition}, the operator is not supported. Use =, and end the value with * to match a prefix.`;
   }
-  const text = unquote(space === "" ? rest : rest.trimStart());
-  if (place !== "from") {
-    selection.where.push(`${place}=${text}`);
+  const written = space === "" ? rest : rest.trimStart();
+  const text = unquote(written);
+
+  // In the parameter where, a last star always stands for any suffix. Only the parameter key can end with a literal one.
+  // For other places, the closest match is by a prefix that includes the star, and describeSearch says so.
+  const hasLiteralStar = text !== written && text.endsWith("*");
+  if (hasLiteralStar && place === "key" && hasOneKey) {
+    selection.key = text;
     return undefined;
   }
+  if (place !== "from") {
+    selection.where.push(`${place}=${text}${hasLiteralStar ? "*" : ""}`);
+    return undefined;
+  }
+
   if (selection.from !== undefined) {
     return "Use from= only once.";
   }
@@ -82,14 +94,14 @@ function addCondition(selection, condition, whole) {
  * @param {Selection} selection
  * @returns {boolean}
  */
-export const isTextOnly = ({ where, from }) => where.length === 0 && from === undefined;
+export const isTextOnly = ({ key, where, from }) => key === undefined && where.length === 0 && from === undefined;
 
 /**
  * Returns a sentence that says what a selection selects.
  * @param {Selection} selection
  * @returns {HTMLElement}
  */
-export function describeSearch({ contains, where, from }) {
+export function describeSearch({ contains, key, where, from }) {
   const code = (/** @type {string} */ text) => h("code", null, breakable(text));
   /** @type {Map<string, unknown[]>} as on the server, the texts for one place are alternatives */
   const places = new Map();
@@ -101,6 +113,7 @@ export function describeSearch({ contains, where, from }) {
   }
   const clauses = [
     contains !== undefined && ["the text ", code(contains), " appears anywhere"],
+    key !== undefined && [code("key"), " is ", code(key)],
     ...places.values(),
     from !== undefined && (/^\d+$/.test(from) ? `the offset is ${from} or higher` : `the arrival time is ${dateTime(from)} or later`),
   ].filter(Boolean);

@@ -145,7 +145,7 @@ export function consumer(topic, name) {
   const report = h("div", { class: "part" });
   const moveButton = (p) => action("Move…", report, async () => {
     replace(report);
-    await move(topic, name, p.partition);
+    replace(report, await move(topic, name, p.partition));
     refresh();
   });
   const list = table({

@@ -73,7 +73,7 @@ function trend({ lagPerSecond: growth, doneInMs }) {
   if (growth < 0) {
     return { tag: "running", text: `The lag is falling by ${change}, but the longest wait is not.` };
   }
-  return growth === 0 ? { tag: "not catching up", text: "The lag is not changing." } : { tag: "falling behind", text: `The lag is growing by ${change}.` };
+  return growth === 0 ? { tag: "not catching up", text: "On average, the lag is not changing." } : { tag: "falling behind", text: `The lag is growing by ${change}.` };
 }
 
 /**
@@ -123,6 +123,7 @@ export function deliveryPanel() {
   const list = table({
     name: "consumers that are behind", columns: columns.map((c) => ({ ...c, fixed: true })), key: (/** @type {Row} */ c) => `${c.topic} ${c.name}`,
     sort: "by the server", ask() {}, search: undefined, empty: "", cards: true,
+    holds: false, // the rows must agree with the summary above them
   });
   const said = h("a", { href: "#/consumers", id: "delivery-summary" });
   const rest = h("p", { class: "muted small" });

@@ -87,11 +87,6 @@ export function keyed(parent, make) {
   };
 }
 
-/** Returns whether the pointer or the focus is in an element. Then nothing in it should move. */
-export function inUse(element) {
-  return element.matches(":hover, :focus-within");
-}
-
 /** Returns a text that can break before its slashes, so that a place such as body:/data/customer need not break in a word. */
 export function breakable(text) {
   return text.split(/(?=\/)/).map((part, i) => [i > 0 && h("wbr"), part]);

@@ -62,9 +62,17 @@ export function valueText({ valueBase64 }) {
 /**
  * Returns the id of a record's event, or else its record key; "" if it has neither.
  * @param {StoredRecord} record
+ * @param {string} [eventID] as the record's story has it
  * @returns {string}
  */
-export const eventName = (record) => shorten(header(record, idHeaders) || keyText(record));
+export const eventName = (record, eventID) => shorten(eventID || header(record, idHeaders) || keyText(record));
+
+/**
+ * Returns whether a record is a webhook whose event id is in none of the well-known headers.
+ * @param {StoredRecord} record
+ * @returns {boolean}
+ */
+export const hidesEventID = (record) => header(record, ["oncelog-event"]) !== undefined && !header(record, idHeaders);
 
 /**
  * Returns the type that a record's headers or its JSON value name; "" if there is none.

@@ -11,45 +11,73 @@ const renewAfter = ticketLife / 12;
 /**
  * Returns the links to a topic's exports. A link cannot send the page's token, so with a token it has a ticket for its
  * path instead. load gets the tickets, and has to be called regularly to keep them fresh. select takes null for all
- * records, and undefined if the search has a mistake.
+ * records, and undefined if the search has a mistake. setEmpty hides the links if the search has matched nothing.
  * @param {string} topic
- * @returns {{element: HTMLElement, select: (selection: Selection | null | undefined) => void, load: (signal: AbortSignal) => Promise<void>}}
+ * @returns {{
+ *   element: HTMLElement, select: (selection: Selection | null | undefined) => void, setEmpty: (isEmpty: boolean) => void,
+ *   load: (signal: AbortSignal) => Promise<void>,
+ * }}
  */
 export function exportLinks(topic) {
-  const formats = ["csv", "ndjson"].map((format) => ({
-    at: path`/topics/${topic}/export.${format}`, ticket: "",
-    options: format === "csv" ? { escape: "spreadsheet" } : {}, // a file from this page is usually opened in a spreadsheet
-    link: h("a", { download: `${topic}.${format}`, "data-export": format }, format.toUpperCase()),
-  }));
+  const exports = [
+    { id: "csv", name: "CSV", format: "csv", options: {} },
+    { id: "ndjson", name: "NDJSON", format: "ndjson", options: {} },
+    { id: "spreadsheet", name: "CSV for spreadsheets", format: "csv", options: { escape: "spreadsheet" } },
+  ].map(({ id, name, format, options }) => (
+    { at: path`/topics/${topic}/export.${format}`, options, link: h("a", { download: `${topic}.${format}`, "data-export": id }, name) }));
+  const [csv, ndjson, spreadsheet] = exports.map((e) => e.link);
   const what = h("span");
-  const element = h("p", { class: "muted small", hidden: true }, what, formats[0].link, " or ", formats[1].link);
+  const element = h("p", { class: "muted small", hidden: true }, what, csv, ", ", ndjson, " or ", spreadsheet, ", which shortens long values and escapes formulas");
+  /** @type {Map<string, string>} by path */
+  const tickets = new Map();
   /** @type {Selection | null | undefined} */
   let selected = null;
+  let isEmpty = false;
   let renewAt = 0;
 
   function show() {
-    setText(what, `Export ${selected === null ? "all records" : "the matches"} as `);
-    for (const { at, options, ticket, link } of formats) {
-      setAttribute(link, "href", root + at + query({ ...selected, ...options, ticket }).replace(/\?$/, ""));
+    setText(what, `Export ${selected === null ? "all records" : "the matches in the list"} as `);
+    for (const { at, options, link } of exports) {
+      setAttribute(link, "href", root + at + query({ ...selected, ...options, ticket: tickets.get(at) }).replace(/\?$/, ""));
     }
-    element.hidden = selected === undefined || (token() !== "" && formats.some((f) => f.ticket === ""));
+    element.hidden = selected === undefined || isEmpty || (token() !== "" && exports.some((e) => !tickets.has(e.at)));
   }
 
   return {
     element,
     select(selection) {
-      selected = selection;
+      [selected, isEmpty] = [selection, false];
+      show();
+    },
+    setEmpty(empty) {
+      isEmpty = empty;
       show();
     },
     async load(signal) {
       if (token() === "" || Date.now() < renewAt) {
         return;
       }
-      for (const format of formats) {
-        format.ticket = (await call("POST", "/tickets", { path: format.at, ttlMs: ticketLife }, signal)).ticket;
+      for (const at of new Set(exports.map((e) => e.at))) {
+        tickets.set(at, (await call("POST", "/tickets", { path: at, ttlMs: ticketLife }, signal)).ticket);
       }
       renewAt = Date.now() + renewAfter;
       show();
     },
   };
+}
+
+/**
+ * Returns a line with a link that downloads one record. An export selects records by their contents, so it cannot
+ * select one that was found by its idempotency key.
+ * @param {string} topic
+ * @param {{partition: number, offset: number}} position
+ * @param {AbortSignal} signal
+ * @returns {Promise<HTMLElement>}
+ */
+export async function recordLink(topic, { partition, offset }, signal) {
+  const at = path`/topics/${topic}/partitions/${partition}/records`;
+  const { ticket } = token() === "" ? { ticket: "" } : await call("POST", "/tickets", { path: at, ttlMs: ticketLife }, signal);
+  const href = root + at + query({ offset, limit: 1, ticket });
+  return h("p", { class: "muted small export-record" }, "Export this record as ",
+    h("a", { href, download: `${topic}-${partition}-${offset}.json`, "data-export": "record" }, "JSON"));
 }

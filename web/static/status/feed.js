@@ -3,7 +3,7 @@
 import { credentials, serverURL } from "./api.js";
 import { ConnectionError, fetchWithIdleTimeout } from "./silence.js";
 
-/** @typedef {(kind: string, value: unknown) => void} Listener */
+/** @typedef {(kind: string, value: unknown, reason?: string) => void} Listener */
 /** @typedef {"polled" | "broken" | "failed" | "unauthenticated" | "expired" | "forbidden" | "proxy-refused"} Outcome why a connection has ended */
 
 const idleTimeoutMs = 15_000; // A healthy server sends a sample every second.
@@ -12,7 +12,8 @@ const maxBackoffMs = 5000;
 
 /**
  * Follows the server. It calls the listener with "sample" or "status" and the event, and with "state" and "live",
- * "broken", "failed", "unauthenticated", "expired", "forbidden" or "proxy-refused". It returns after any of the last four.
+ * "broken", "failed", "unauthenticated", "expired", "forbidden" or "proxy-refused". It returns after any of the last four,
+ * which come with the server's reason.
  * "broken" means that the server is not responding, and "failed" that a script of the page has thrown an error.
  *
  * A browser opens at most six HTTP/1.1 connections to a server, so six streams would keep a seventh tab from loading.
@@ -24,11 +25,15 @@ const maxBackoffMs = 5000;
 export async function follow(listener) {
   let lastEventID = "";
   let failures = 0;
+  /** @type {string | undefined} */
+  let reason;
 
   /** @type {(response: Response, chunks: AsyncIterable<string>) => Promise<Outcome>} */
   async function read({ ok, status }, chunks) {
     if (status === 401 || status === 403) {
-      return outcomeOfRefusal(status, chunks);
+      const problem = await readProblem(chunks);
+      reason = problem.detail;
+      return outcomeOfRefusal(status, problem.retryable);
     }
     if (!ok) {
       return "broken";
@@ -58,7 +63,7 @@ export async function follow(listener) {
     }
     const outcome = await fetchWithIdleTimeout(`${serverURL}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
     if (outcome !== "polled") {
-      listener("state", outcome);
+      listener("state", outcome, reason);
     }
     if (isRefusal(outcome)) {
       return;
@@ -99,20 +104,14 @@ function parseEventData(data) {
 export const isRefusal = (state) => ["unauthenticated", "expired", "forbidden", "proxy-refused"].includes(state);
 
 /**
- * Reads the body of a 401 or 403. Each of the server's own errors says whether it is retryable, so any other body is from
- * a proxy. A 401 is retryable only if the token is a JWT that has expired. The page cannot renew its token, so it asks
- * for a new one instead of retrying.
+ * Judges a 401 or 403. Each of the server's own errors says whether it is retryable, so any other body is from a proxy.
+ * A 401 is retryable only if the token is a JWT that has expired. The page cannot renew its token, so it asks for a new
+ * one instead of retrying.
  * @param {number} status
- * @param {AsyncIterable<string>} chunks
- * @returns {Promise<Outcome>}
+ * @param {unknown} retryable
+ * @returns {Outcome}
  */
-async function outcomeOfRefusal(status, chunks) {
-  let body = "";
-  for await (const chunk of chunks) {
-    body += chunk;
-  }
-
-  const retryable = retryableField(body);
+function outcomeOfRefusal(status, retryable) {
   if (typeof retryable !== "boolean") {
     return "proxy-refused";
   }
@@ -123,14 +122,19 @@ async function outcomeOfRefusal(status, chunks) {
 }
 
 /**
- * @param {string} body
- * @returns {unknown} undefined if the body is not a JSON object with that field
+ * @param {AsyncIterable<string>} chunks
+ * @returns {Promise<{retryable?: unknown, detail?: string}>} empty if the body is not JSON
  */
-function retryableField(body) {
+async function readProblem(chunks) {
+  let body = "";
+  for await (const chunk of chunks) {
+    body += chunk;
+  }
+
   try {
-    return JSON.parse(body).retryable;
+    return JSON.parse(body) ?? {};
   } catch {
-    return undefined;
+    return {};
   }
 }
 

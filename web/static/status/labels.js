@@ -6,7 +6,7 @@
 /** @typedef {{name: string, about: string}} Label the event id or record key, and the event's type or the beginning of the value */
 
 import { get, Problem, path, query } from "./api.js";
-import { eventName, eventType, shorten, valueText } from "./events.js";
+import { eventName, eventType, hidesEventID, shorten, valueText } from "./events.js";
 import { position } from "./format.js";
 
 const keptFor = 15_000; // ms until a label is read again, so that it goes when its record is erased
@@ -60,15 +60,32 @@ async function read(topic, mention, deadLetterTopic, signal) {
   }
   const record = typeof original === "object" && original.offset === offset ? original : undefined; // a read skips a hole
   const size = record?.valueBase64?.length ?? 0;
-  return { label: labelOf(mention, record), validUntil: performance.now() + keptFor * Math.max(1, size / ordinarySize) };
+  const eventID = record && await eventIDOf(topic, mention, record, signal);
+  return { label: labelOf(mention, record, eventID), validUntil: performance.now() + keptFor * Math.max(1, size / ordinarySize) };
+}
+
+/**
+ * Asks the server for the id of a webhook's event, unless a header has it. Only the server knows where else it is.
+ * @param {string} topic
+ * @param {Mention} mention
+ * @param {StoredRecord} record
+ * @param {AbortSignal} signal
+ * @returns {Promise<string | undefined>}
+ */
+async function eventIDOf(topic, { partition, offset }, record, signal) {
+  if (!hidesEventID(record)) {
+    return undefined;
+  }
+  return (await get(path`/topics/${topic}/story` + query({ partition, offset, brief: true }), signal)).eventId;
 }
 
 /**
  * @param {Mention} mention
  * @param {StoredRecord | undefined} record
+ * @param {string} [eventID]
  * @returns {Label}
  */
-function labelOf(mention, record) {
+function labelOf(mention, record, eventID) {
   return record === undefined ? { name: position(mention), about: "" }
-    : { name: eventName(record) || position(mention), about: eventType(record) || shorten(valueText(record)) };
+    : { name: eventName(record, eventID) || position(mention), about: eventType(record) || shorten(valueText(record)) };
 }

@@ -10,10 +10,10 @@ import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { ago, count, counted, dateTime, position } from "./format.js";
 import { labeller } from "./labels.js";
-import { inQueues, resend, resendNote } from "./resend.js";
+import { inQueues, recordSubject, resend, resendNote } from "./resend.js";
 import { retrySteps } from "./retry.js";
 import { setting } from "./settings.js";
-import { address, link } from "./view.js";
+import { address, link, pastFailure } from "./view.js";
 
 const shownLetters = 50;
 
@@ -22,7 +22,7 @@ const shownLetters = 50;
  * read gives what show takes: the first letters, or why there are none.
  * @param {string} topic
  * @param {string} consumer
- * @param {() => void} refresh loads the view again
+ * @param {() => Promise<void>} refresh loads the view again
  * @returns {{
  *   element: HTMLElement, read: (signal: AbortSignal) => Promise<Letters | "none" | "forbidden">,
  *   show: (letters: Letters, pushed: boolean) => void, close: () => void,
@@ -34,6 +34,8 @@ export function letters(topic, consumer, refresh) {
   const readList = setting(at + query({ limit: shownLetters }));
   const labelled = labeller(topic);
   let open = 0;
+  /** @type {string | undefined} of the list that has counted the open letters */
+  let cursor;
   let pushed = false;
   let explained = ""; // what the advice was written for
   let stopped = false; // by the user, while all are resent
@@ -53,7 +55,7 @@ export function letters(topic, consumer, refresh) {
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
     const advice = pushed
-      ? "A resent record keeps its original id."
+      ? "Anybody who may read that topic also sees the responses below. A resent record keeps its original id."
       : "Fix the handler, and then copy the records to the consumer's own retry topic.";
     replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retrySteps(topic, consumer));
@@ -69,13 +71,21 @@ export function letters(topic, consumer, refresh) {
     const when = h("span", { class: "faint small", title: dateTime(letter.at) });
     const [name, about, error, answer] = [h("a", { translate: "no" }), h("span", { class: "record-about", translate: "no" }), h("span"), h("samp")];
     const elsewhere = h("span", { class: "letter-differs" }, "The original record is not at this offset, for example because the topic was copied from another server.");
+    const named = () => ({ partition, offset, name: name.textContent });
+
+    // A button is busy until its task ends, so each task waits until the list shows the result.
     const again = action("Resend", report, async () => {
-      replace(report, resendNote(letter, await resend(topic, consumer, letter)));
-      refresh();
+      replace(report, resendNote(named(), await resend(topic, consumer, letter)));
+      await refresh();
+    });
+    const dismiss = action("Dismiss", report, async () => {
+      const { dismissed } = await call("POST", `${at}/dismiss`, { partition, offset });
+      replace(report, h("p", { class: "note" }, recordSubject(named()), dismissed > 0 ? " was dismissed." : " had no open dead letter any more."));
+      await refresh();
     });
     return {
       element: h("li", null, name, when, h("p", null, about, error, answer, elsewhere),
-        h("div", { class: "buttons" }, again, action("Dismiss", report, () => dismiss({ partition, offset })))),
+        h("div", { class: "buttons" }, again, dismiss)),
       update(/** @type {Labelled} */ now) {
         setText(name, now.name);
         setAttribute(name, "href", !now.differs && address("story", topic, partition, offset));
@@ -90,20 +100,19 @@ export function letters(topic, consumer, refresh) {
     };
   }
 
-  async function dismiss(/** @type {components["schemas"]["DismissRequest"]} */ which) {
-    const { dismissed } = await call("POST", `${at}/dismiss`, which);
-    replace(report, h("p", { class: "note" }, `${counted(dismissed, "dead letter was", "dead letters were")} dismissed.`));
-    refresh();
-  }
-
   async function dismissAll() {
+    const until = cursor; // the list goes on loading while the question is open
     const consequence = h("p", null, "Dismissing closes these dead letters without resending them. Their copies stay in the dead-letter topic.");
-    if (await ask(`Dismiss ${counted(open, "dead letter")} of "${consumer}"?`, "Dismiss all", consequence)) {
-      await dismiss({ all: true });
+    if (!await ask(`Dismiss ${counted(open, "dead letter")} of "${consumer}"?`, "Dismiss all", consequence)) {
+      return;
     }
+
+    const { dismissed } = await call("POST", `${at}/dismiss`, { all: true, until });
+    replace(report, h("p", { class: "note" }, `${counted(dismissed, "dead letter was", "dead letters were")} dismissed.`));
+    await refresh();
   }
 
-  // Tries each open letter once, and those of one key in order.
+  // Tries each letter that is open now once, and those of one key in order.
   async function resendAll() {
     const progress = h("p", { class: "note" }, "Resending…");
     const wanted = open;
@@ -124,12 +133,11 @@ export function letters(topic, consumer, refresh) {
       setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Resending stops if you leave this page.`);
     };
     try {
-      for await (const page of everyPage(at)) {
+      for (const page of await allPages(at)) {
         await inQueues(page, tryOne, () => stopped);
-        if (stopped) {
-          break;
-        }
       }
+    } catch (error) {
+      failures.set("error", pastFailure(error));
     } finally {
       stop.hidden = true;
       report.ariaBusy = null;
@@ -137,7 +145,7 @@ export function letters(topic, consumer, refresh) {
     const summary = `${count(accepted)} of ${counted(Math.max(tried, wanted), "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`;
     replace(report, h("p", { class: `note ${failures.size === 0 && !stopped ? "good" : "wait"}` }, summary), [...failures.values()]);
     if (element.isConnected) {
-      refresh();
+      await refresh();
     }
   }
 
@@ -148,7 +156,7 @@ export function letters(topic, consumer, refresh) {
       return typeof now === "string" ? now : { ...now, items: await labelled(now.items, now.deadLetterTopic, signal) };
     },
     show(now, hasPush) {
-      [open, pushed] = [now.open, hasPush];
+      [open, cursor, pushed] = [now.open, now.cursor, hasPush];
       const none = open === 0 && now.complete;
       element.hidden = none && report.childElementCount === 0;
       total.hidden = about.hidden = retry.hidden = none;
@@ -169,17 +177,19 @@ export function letters(topic, consumer, refresh) {
 }
 
 /**
- * Yields the pages of open letters.
+ * Returns the pages of open letters.
  * @param {string} at the API path of the list
- * @returns {AsyncGenerator<Letter[]>}
+ * @returns {Promise<Letter[][]>}
  */
-async function* everyPage(at) {
+async function allPages(at) {
+  const pages = [];
   /** @type {string | null} */
   let pageToken = "";
   while (pageToken !== null) {
     /** @type {components["schemas"]["DeadLetterList"]} */
     const page = await get(at + query({ limit: 1000, pageToken }));
-    yield page.items;
+    pages.push(page.items);
     pageToken = page.nextPageToken;
   }
+  return pages;
 }

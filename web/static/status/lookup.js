@@ -3,9 +3,10 @@
 import { announce } from "./announce.js";
 import { get, Problem, path, query, token } from "./api.js";
 import { h, replace } from "./dom.js";
+import { recordLink } from "./exports.js";
 import { commandLine, withURL } from "./prose.js";
 import { story } from "./story.js";
-import { failure } from "./view.js";
+import { pastFailure } from "./view.js";
 
 /**
  * Returns the story of the record that a text names. An idempotency key is not part of its record, so the search of the
@@ -26,9 +27,10 @@ export function namedRecord(topic, changed) {
       const position = await positionOf(topic, { eventId: text }, signal) ?? await positionOf(topic, { idempotencyKey: text }, signal);
       const found = position && story(topic, position, h("code", null, text), changed);
       await found?.load(signal);
+      const download = position && await recordLink(topic, position, signal);
       signal.throwIfAborted();
       told = found;
-      replace(element, found?.element ?? unknownNote(topic));
+      replace(element, found?.element ?? unknownNote(topic), download);
       announce(element.querySelector("p").textContent);
     } catch (error) {
       if (!signal.aborted) {
@@ -94,5 +96,5 @@ function failedNote(error) {
   const what = "The search below covers only the records' keys, values and headers, so it does not find an idempotency key.";
   return error instanceof Problem && error.code === "unsupported"
     ? [h("p", { class: "note wait small" }, `This server cannot look up event ids and idempotency keys. ${what}`)]
-    : [h("p", { class: "note wait small" }, `The text could not be looked up as an event id or idempotency key. ${what}`), failure(error)];
+    : [h("p", { class: "note wait small" }, `The text could not be looked up as an event id or idempotency key. ${what}`), pastFailure(error)];
 }

@@ -12,7 +12,7 @@ import { isTextOnly } from "./conditions.js";
 import { h, replace, setText } from "./dom.js";
 import { count, counted } from "./format.js";
 import { recordList } from "./records.js";
-import { failure } from "./view.js";
+import { pastFailure } from "./view.js";
 
 const matchesAtOnce = 100; // then the search pauses, or a common word would fill the browser's memory
 
@@ -22,7 +22,7 @@ const matchesAtOnce = 100; // then the search pauses, or a common word would fil
  * @param {string} topic
  * @param {string | undefined} partition undefined: all of them
  * @param {Selection} selection
- * @param {() => void} listed is called when the list may have new rows
+ * @param {(isEmpty: boolean) => void} listed is called when the list may have new rows. isEmpty: nothing matches at all
  * @returns {Part}
  */
 export function matches(topic, partition, selection, listed) {
@@ -32,6 +32,7 @@ export function matches(topic, partition, selection, listed) {
   let stretches;
   /** @type {AbortController | null} null while the search is not running */
   let running = null;
+  let isClosed = false;
   const list = recordList(topic, partition, selection.contains);
   /** @type {HTMLProgressElement} */
   const bar = h("progress", { "aria-label": "Progress of the search" });
@@ -49,6 +50,9 @@ export function matches(topic, partition, selection, listed) {
     bar.value = total === 0 ? 0 : searched / total;
     bar.hidden = button.hidden = done;
     list.show(found);
+    if (stretches !== undefined && !isClosed) {
+      listed(done && found.length === 0);
+    }
   }
 
   function summary(/** @type {number} */ searched, /** @type {number} */ total, /** @type {boolean} */ done) {
@@ -79,12 +83,11 @@ export function matches(topic, partition, selection, listed) {
         while (stretch.next < stretch.end && found.length < wanted) {
           found.push(...await readOn(topic, stretch, selection, wanted - found.length, signal));
           show();
-          listed();
         }
       }
     } catch (error) {
       if (!signal.aborted) {
-        replace(trouble, failure(error));
+        replace(trouble, pastFailure(error));
       }
     }
     running = null;
@@ -94,7 +97,10 @@ export function matches(topic, partition, selection, listed) {
   run();
   return {
     element: h("div", { class: "part" }, h("div", { class: "search-state" }, words, bar, button), trouble, list.element),
-    close: () => running?.abort(),
+    close() {
+      isClosed = true;
+      running?.abort();
+    },
   };
 }
 

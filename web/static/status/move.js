@@ -1,55 +1,149 @@
 // Moves a consumer's position in a partition, after it has said what that does.
 
+/** @typedef {{first: number, end: number, stored: number, done: number[][]}} Position the partition's offsets, the consumer's position, and its done ranges */
+/** @typedef {{skipped: number, repeated: number}} Effect numbers of records */
+
 import { ask } from "./actions.js";
 import { call, get, path } from "./api.js";
 import { h, setText } from "./dom.js";
 import { count, counted } from "./format.js";
 
 /**
- * Asks for a new position, and sets it if the user agrees.
+ * Asks for a new position, and sets it if the user agrees. If the consumer has moved meanwhile, so that the move would
+ * not do what the question said, it asks again.
  * @param {string} topic
  * @param {string} consumer
  * @param {number} partition
- * @returns {Promise<void>}
+ * @returns {Promise<HTMLElement | null>} a note about the move; null if there was none
  */
 export async function move(topic, consumer, partition) {
-  const url = path`/topics/${topic}/consumers/${consumer}`;
-  const { partitions } = await get(url);
+  let asked = await readPosition(topic, consumer, partition);
+  /** @type {number | undefined} */
+  let to;
+
+  for (let isMoving = false; ; isMoving = true) {
+    to = await askForOffset(`Move "${consumer}" in partition ${partition} of "${topic}"?`, consumer, asked, to);
+    if (to === undefined) {
+      return null;
+    }
+
+    const now = await readPosition(topic, consumer, partition);
+    const actual = effect(now, to);
+    if (to >= now.first && keepsPromise(effect(asked, to), actual, isMoving)) {
+      return setPosition(topic, consumer, partition, to, actual);
+    }
+    asked = now;
+  }
+}
+
+/**
+ * Returns whether a move does what the user has agreed to. A consumer that keeps working would never allow exact
+ * numbers, so the question about one that is known to be moving gives bounds instead.
+ * @param {Effect} promised
+ * @param {Effect} actual
+ * @param {boolean} isMoving
+ * @returns {boolean}
+ */
+export function keepsPromise(promised, actual, isMoving) {
+  if (isMoving && promised.skipped > 0) {
+    return actual.repeated === 0 && actual.skipped <= promised.skipped;
+  }
+  if (isMoving && promised.repeated > 0) {
+    return actual.skipped === 0 && actual.repeated >= promised.repeated;
+  }
+  return actual.skipped === promised.skipped && actual.repeated === promised.repeated;
+}
+
+/**
+ * @param {string} topic
+ * @param {string} consumer
+ * @param {number} partition
+ * @returns {Promise<Position>}
+ */
+async function readPosition(topic, consumer, partition) {
+  // The position comes last, because it changes fastest.
   const { earliestOffset: first, nextOffset: end } = await get(path`/topics/${topic}/partitions/${partition}`);
+  const { partitions } = await get(path`/topics/${topic}/consumers/${consumer}`);
   const { nextOffset: stored, done = "" } = partitions[partition];
-  const at = { first, stored, done: parseRanges(done) };
-  const now = Math.max(first, stored);
+  return { first, end: Math.max(end, stored), stored, done: parseRanges(done) };
+}
+
+/**
+ * @param {string} topic
+ * @param {string} consumer
+ * @param {number} partition
+ * @param {number} to
+ * @param {Effect} effect
+ * @returns {Promise<HTMLElement | null>}
+ */
+async function setPosition(topic, consumer, partition, to, { skipped, repeated }) {
+  if (skipped + repeated === 0) {
+    return null;
+  }
+
+  // Without rewind, the server refuses a skip that the consumer has overtaken meanwhile, so nothing is repeated unasked.
+  await call("PUT", path`/topics/${topic}/consumers/${consumer}/partitions/${partition}`, { nextOffset: to, rewind: repeated > 0 });
+  const result = skipped > 0 ? `skips ${counted(skipped, "record")}` : `repeats ${counted(repeated, "record")}`;
+  return h("p", { class: "note", id: "move-result" }, `Partition ${partition} was moved to offset ${count(to)}, which ${result}.`);
+}
+
+/**
+ * Shows the dialog. Its field is empty at first, so that Enter alone moves nothing.
+ * @param {string} question
+ * @param {string} consumer
+ * @param {Position} at
+ * @param {number | undefined} earlier the answer to an earlier question, since which the consumer has moved
+ * @returns {Promise<number | undefined>} undefined if the user has cancelled
+ */
+async function askForOffset(question, consumer, at, earlier) {
+  const { first, end, stored } = at;
+  const isMoving = earlier !== undefined;
   /** @type {HTMLInputElement} */
-  const input = h("input", { id: "move-offset", type: "number", min: first, max: end, value: Math.min(now + 1, end), required: true, oninput: explain });
+  const input = h("input", { id: "move-offset", type: "number", min: first, max: end, value: earlier, required: true, oninput: explain });
   const consequence = h("p", { class: "note wait", id: "move-consequence", role: "status" });
 
   function explain() {
-    const { skipped, repeated } = effect(at, input.valueAsNumber);
-    setText(consequence, !input.validity.valid ? `Enter an offset from ${count(first)} to ${count(end)}.`
-      : skipped > 0 ? `This skips ${counted(skipped, "record")}, which "${consumer}" will not receive.`
-        : repeated > 0 ? `The consumer "${consumer}" will receive ${counted(repeated, "record")} again.` : "This neither skips nor repeats a record.");
+    setText(consequence, input.validity.valid
+      ? describeEffect(consumer, effect(at, input.valueAsNumber), isMoving)
+      : `Enter an offset from ${count(first)} to ${count(end)}.`);
   }
 
   explain();
+  const now = Math.max(first, stored);
   const waiting = effect(at, end).skipped;
   const ahead = end - now - waiting;
   const standing = h("p", null, `The consumer is at offset ${count(now)}, and ${counted(waiting, "record is waiting", "records are waiting")}. `,
     ahead > 0 && `${counted(ahead, "later record is", "later records are")} already processed. `, `The partition begins at offset ${count(first)}.`);
-  if (await ask(`Move "${consumer}" in partition ${partition} of "${topic}"?`, "Move", standing, h("label", null, "Resume at offset", input), consequence)) {
-    const { skipped, repeated } = effect(at, input.valueAsNumber);
-    if (skipped + repeated > 0) {
-      // Without rewind, the server refuses a skip that the consumer has overtaken meanwhile, so nothing is repeated unasked.
-      await call("PUT", `${url}/partitions/${partition}`, { nextOffset: input.valueAsNumber, rewind: repeated > 0 });
-    }
+
+  // The note takes the focus, so that a second Enter does not agree to a question that nobody has read.
+  const changed = isMoving && h("p", { class: "note lost", id: "move-changed", tabindex: "-1", autofocus: true },
+    "Nothing was moved, because the position changed while the question was open. Check the new numbers.");
+  const agreed = await ask(question, "Move", changed, standing, h("label", null, "Resume at offset", input), consequence);
+  return agreed ? input.valueAsNumber : undefined;
+}
+
+/**
+ * @param {string} consumer
+ * @param {Effect} effect
+ * @param {boolean} isMoving
+ * @returns {string}
+ */
+function describeEffect(consumer, { skipped, repeated }, isMoving) {
+  if (skipped > 0) {
+    return `This skips ${isMoving ? "up to " : ""}${counted(skipped, "record")}, which "${consumer}" will not receive.`;
   }
+  if (repeated > 0) {
+    return `The consumer "${consumer}" will receive ${counted(repeated, "record")} again${isMoving ? ", and also those that it processes until you confirm" : ""}.`;
+  }
+  return "This neither skips nor repeats a record.";
 }
 
 /**
  * Counts the records that a move to an offset skips, and those that it repeats. Records that are done are not skipped, and
  * a move that does not go forward repeats all of them.
- * @param {{first: number, stored: number, done: number[][]}} at the partition's first offset, the position, and its done ranges
+ * @param {Position} at
  * @param {number} to
- * @returns {{skipped: number, repeated: number}}
+ * @returns {Effect}
  */
 function effect({ first, stored, done }, to) {
   const doneBetween = (/** @type {number} */ from, /** @type {number} */ end) =>

@@ -12,10 +12,11 @@ import { aboutTarget } from "./delivery.js";
 import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count, counted, duration, moment, position, until } from "./format.js";
 import { labeller } from "./labels.js";
+import { singlePress } from "./press.js";
 import { localTimes, setAdvice } from "./prose.js";
 import { accepted, outcome } from "./resend.js";
 import { needsAdmin, setting } from "./settings.js";
-import { address, failure, table } from "./view.js";
+import { address, pastFailure, table } from "./view.js";
 
 const shownPartitions = 5; // of those that fail
 
@@ -37,8 +38,8 @@ export function push(topic, consumer, refresh) {
   let paused = false;
   const state = h("span", { id: "push-state" });
   const trouble = h("div", { class: "part" });
-  const pause = h("button", { type: "button", id: "push-pause", onclick: () => setPaused(!paused) });
-  const retry = h("button", { type: "button", id: "push-retry", onclick: () => setPaused(false) }, "Retry now");
+  const pause = h("button", { type: "button", id: "push-pause", ...singlePress(() => setPaused(!paused)) });
+  const retry = h("button", { type: "button", id: "push-retry", ...singlePress(() => setPaused(false)) }, "Retry now");
   const target = h("code");
   const about = facts(["Rate", "Signature", "Timeout", "Maximum backoff", "Dead letters"]);
   const load = facts(["Concurrency", "Current limit", "In flight", "Failing", "Completed out of order"], { id: "push-load" });
@@ -60,7 +61,7 @@ export function push(topic, consumer, refresh) {
       await call("PATCH", at, { paused: wanted });
       replace(trouble);
     } catch (error) {
-      replace(trouble, failure(error));
+      replace(trouble, pastFailure(error));
     }
     refresh();
   }
@@ -159,7 +160,8 @@ export function obstacleNote(topic) {
  * @returns {Obstacle[]}
  */
 function obstacles(now, findings) {
-  const others = findings.filter((f) => f.partition === undefined).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
+  const isCurrent = (/** @type {Finding} */ f) => now.paused || f.code !== "push-left-paused"; // findings are a few seconds old
+  const others = findings.filter((f) => f.partition === undefined && isCurrent(f)).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
     const explained = now.pausedBecause === "restored" || findings.some((f) => f.code === "push-left-paused");
     return explained ? others : [{ id: "paused", text: "The push is paused. Records wait until it is resumed, but retention can still delete them." }, ...others];

@@ -7,7 +7,7 @@
 
 import { call, path } from "./api.js";
 import { h } from "./dom.js";
-import { count } from "./format.js";
+import { count, position } from "./format.js";
 
 /**
  * Returns the status of the target's answer, or why there was none.
@@ -79,18 +79,28 @@ const notSent = {
 };
 
 /**
+ * Returns what to call a record at the start of a sentence.
+ * @param {Position & {name?: string}} record name is its event id or key, or else its position
+ * @returns {(string | HTMLElement | false)[]}
+ */
+export function recordSubject(record) {
+  const { partition, offset, name = position(record) } = record;
+  return [`Offset ${count(offset)} of partition ${partition}`, name !== position(record) && h("span", { translate: "no" }, ` (${name})`)];
+}
+
+/**
  * Returns a note that says what came of a resend.
- * @param {Position} position
+ * @param {Position & {name?: string}} record
  * @param {Resent} resent
  * @returns {HTMLElement}
  */
-export function resendNote({ partition, offset }, { result, attempt, reason }) {
-  const record = `Offset ${count(offset)} of partition ${partition}`;
+export function resendNote(record, { result, attempt, reason }) {
+  const subject = recordSubject(record);
   if (result !== "accepted" && result !== "failed") {
-    return h("p", { class: "note wait" }, `${record} was not sent: ${reason ?? notSent[result]}.`);
+    return h("p", { class: "note wait" }, subject, ` was not sent: ${reason ?? notSent[result]}.`);
   }
   const answer = attempt === null ? "" : ` (${outcome(attempt)})`;
   return result === "accepted"
-    ? h("p", { class: "note good" }, `${record} was delivered${answer}.`)
-    : h("p", { class: "note wait" }, `${record} has failed again${answer}. `, attempt?.answer && h("samp", null, attempt.answer));
+    ? h("p", { class: "note good" }, subject, ` was delivered${answer}.`)
+    : h("p", { class: "note wait" }, subject, ` has failed again${answer}. `, attempt?.answer && h("samp", null, attempt.answer));
 }

@@ -15,11 +15,12 @@ const typingPause = 400; // ms after the last key until a search begins
 
 /**
  * Returns the panel. The text of its search is kept in the URL's fragment, as in #/topics/orders?q=anna, so that a
- * search can be reloaded and passed on. The view calls load regularly, and show with the server's findings.
+ * search can be reloaded and passed on. The view calls load regularly with the topic's id, and show with the server's
+ * findings.
  * @param {string} topic
  * @param {string | undefined} partition undefined: the whole topic
  * @param {() => void} refresh loads the view again
- * @returns {Part & {load: (signal: AbortSignal) => Promise<void>, show: (findings: Finding[]) => void}}
+ * @returns {Part & {load: (signal: AbortSignal, topicID: string) => Promise<void>, show: (findings: Finding[]) => void}}
  */
 export function recordPanel(topic, partition, refresh) {
   const whole = partition === undefined;
@@ -46,13 +47,15 @@ export function recordPanel(topic, partition, refresh) {
   let searching = false;
   /** @type {Part | undefined} */
   let shown;
+  /** @type {string | undefined} */
+  let shownTopicID;
 
   function showRecords() {
     const { selection, mistake } = parseSearch(box.value.trim(), whole);
     searching = mistake === undefined && selection !== null;
     shown?.close();
     if (mistake === undefined) {
-      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection, marks.checkNew);
+      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection, onMatches);
       replace(understood, selection && [describeSearch(selection), !isTextOnly(selection) && textInstead()]);
     } else {
       shown = undefined;
@@ -61,6 +64,11 @@ export function recordPanel(topic, partition, refresh) {
     replace(results, shown?.element);
     links?.select(mistake === undefined ? selection : undefined);
     return selection;
+  }
+
+  function onMatches(/** @type {boolean} */ isEmpty) {
+    marks.checkNew();
+    links?.setEmpty(isEmpty);
   }
 
   // A line from a log, such as msg=miss key=user:17, looks like a condition, and would find nothing without a word.
@@ -97,7 +105,12 @@ export function recordPanel(topic, partition, refresh) {
       h("form", { class: "search", role: "search", "aria-label": "Records", onsubmit }, box, h("button", null, "Search")),
       hint(whole), marks.element, understood, named.element, results),
     show: marks.show,
-    async load(signal) {
+    async load(signal, topicID) {
+      const wasRecreated = shownTopicID !== undefined && topicID !== shownTopicID;
+      shownTopicID = topicID;
+      if (wasRecreated) {
+        search();
+      }
       await Promise.all([links?.load(signal), named.load(signal), marks.load(signal, searching)]);
     },
     close() {

@@ -97,10 +97,10 @@ export function segmentPanel(topic, partition, refresh) {
   const showBlocks = keyed(strip, blockElement);
   const [start, end, replay] = [h("span"), h("span"), h("p", { id: "replay" })];
   const segmentsKey = h("li", { class: "legend-segment" });
-  const report = h("div", { class: "part" });
+  const report = h("div", { class: "part", role: "status" });
   const take = action("Take a snapshot", report, async () => {
     await call("POST", "/snapshots", { topic, partition: Number(partition) });
-    replace(report);
+    replace(report, h("p", { class: "note" }, "A snapshot was taken."));
     refresh();
   });
   const drawing = h("div", { class: "part" }, strip, h("div", { class: "strip-ends small faint" }, start, end),

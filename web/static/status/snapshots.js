@@ -10,7 +10,7 @@
 import { action } from "./actions.js";
 import { call, get, ifSupported, path, query } from "./api.js";
 import { facts, h, keyed, replace } from "./dom.js";
-import { ago, bytes, count, dateTime, moment } from "./format.js";
+import { ago, bytes, count, counted, dateTime, moment } from "./format.js";
 import { pager } from "./pager.js";
 import { partitionName } from "./partition-lines.js";
 import { sequenceBlocks } from "./producers.js";
@@ -62,10 +62,11 @@ export function snapshots(topic) {
     clearTimeout(typing);
     typing = window.setTimeout(() => v.refresh?.(), 200);
   });
-  const report = h("div", { class: "part" });
+  const report = h("div", { class: "part", role: "status" });
   const take = action("Take snapshots", report, async () => {
-    await call("POST", "/snapshots", { topic });
-    replace(report);
+    const { items } = await call("POST", "/snapshots", { topic });
+    const result = items.length === 0 ? "No snapshot was taken, because there are no topics yet." : `${counted(items.length, "snapshot was", "snapshots were")} taken.`;
+    replace(report, h("p", { class: "note" }, result));
     v.refresh?.();
   });
   const latest = h("section", { class: "panel", "aria-label": "Latest snapshots", hidden: true },

@@ -8,7 +8,7 @@ import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { eventName, eventType } from "./events.js";
-import { count, dateTime } from "./format.js";
+import { count, counted, dateTime } from "./format.js";
 import { record } from "./records.js";
 import { accepted, outcome, resend, resendNote } from "./resend.js";
 import { isAdmin, needsAdmin, serverCan } from "./settings.js";
@@ -50,6 +50,8 @@ export function story(topic, position, name, changed) {
   let admin = false;
   let hasLetter = false;
   let event = "";
+  /** @type {string | null} */
+  let appendedAt = null;
   /** @type {string | undefined} of the read that gave the record */
   let cursor;
   const arrival = h("span");
@@ -60,31 +62,35 @@ export function story(topic, position, name, changed) {
   const rows = keyed(list, row);
   const nobody = h("p", { class: "muted none" });
   const hint = needsAdmin("To show other callers' workers, responses from push targets, and the Resend and Erase buttons, the page");
+  const inLetter = h("p", { class: "muted small", id: "story-answer", hidden: true }, "The target's last response is also in the dead letter's header ",
+    h("code", null, "oncelog-answer"), ", where anybody who may read the dead-letter topic can see it.");
   const foot = h("div", { class: "story-foot" },
     h("p", { class: "muted small" }, "Erasing permanently removes this record's key, value and headers."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
     h("p", { class: "story-head" }, name, arrival, link(h("code", null, `${topic}/${partition}`), "topics", topic, partition), ". ", deleted),
-    list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
+    list, nobody, report, hint, inLetter, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
-    const [state, sentence, blocker, answer] = [h("span"), h("span"), h("span"), h("samp")];
-    /** @type {number | undefined} */
-    let behind;
+    const [state, sentence, related, answer] = [h("span"), h("span"), h("span"), h("samp")];
+    let linked = ""; // what the element related was written for
     const again = action("Resend", report, async () => {
       replace(report, resendNote(position, await resend(topic, consumer, position)));
       changed(false);
     });
     return {
       element: h("li", { "data-consumer": consumer },
-        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, blocker, answer), h("div", { class: "buttons" }, again)),
+        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, related, answer), h("div", { class: "buttons" }, again)),
       update(/** @type {Reader & {stored: boolean, erased: boolean}} */ now) {
         const says = describe(now, now.erased);
         setText(state, says.word);
         setAttribute(state, "class", `tag ${says.tone}`);
         setText(sentence, says.sentence);
-        if (now.behind !== behind) {
-          behind = now.behind;
-          replace(blocker, behind !== undefined && [" It is waiting behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."]);
+        const { behind, retriedTo } = now;
+        if (linked !== `${behind} ${retriedTo}`) {
+          linked = `${behind} ${retriedTo}`;
+          replace(related,
+            behind !== undefined && [" It is waiting behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."],
+            retriedTo !== undefined && [" It was copied to the retry topic ", link(h("code", null, retriedTo), "topics", retriedTo), ", which shows whether a worker has processed it."]);
         }
         setText(answer, (now.attempt !== null && now.stored ? now.attempt.answer : now.letter?.answer) ?? "");
         // The server can send a trimmed record from its dead letter.
@@ -94,6 +100,7 @@ export function story(topic, position, name, changed) {
   }
 
   async function erase() {
+    const shownCursor = cursor; // the story goes on loading while the question is open
     const agreed = await ask(`Erase offset ${count(offset)} in partition ${partition} of "${topic}"?`, "Erase",
       h("p", null, "An erased record can no longer be read or resent. This cannot be undone."),
       h("p", { class: hasLetter ? "note wait" : "muted" }, hasLetter
@@ -101,7 +108,7 @@ export function story(topic, position, name, changed) {
         : "Copies in other topics and in older backups are not erased."));
     if (agreed) {
       // With the cursor, the server refuses if the offset has come to mean another record, as after a restore.
-      await call("POST", `${at}/erase`, { offsets: [offset], cursor });
+      await call("POST", `${at}/erase`, { offsets: [offset], cursor: shownCursor });
       replace(report, h("p", { class: "note" }, "The record was erased."));
       changed(true);
     }
@@ -111,17 +118,20 @@ export function story(topic, position, name, changed) {
     /** @type {Story} */
     const now = await get(path`/topics/${topic}/story` + query(position), signal);
     admin = await isAdmin(topic, signal);
-    if (!now.stored) {
+    const isAnotherRecord = now.appendedAt !== appendedAt; // as in a new topic of the same name
+    appendedAt = now.appendedAt;
+    if (!now.stored || isAnotherRecord) {
       replace(content);
       event = "";
       report.querySelector("samp")?.remove(); // the answer to a resend may quote the record
-    } else if (content.childElementCount === 0) {
+    }
+    if (now.stored && content.childElementCount === 0) {
       // JSON.parse would round large numbers in values, so they come in base64.
       const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
       cursor = page.cursor;
       const [stored] = page.records;
       if (stored?.offset === offset) {
-        event = [eventType(stored), eventName(stored)].filter(Boolean).join(" · ");
+        event = [eventType(stored), eventName(stored, now.eventId)].filter(Boolean).join(" · ");
         replace(content, record(stored, false, at));
         content.querySelector("details").open = true;
       }
@@ -132,9 +142,12 @@ export function story(topic, position, name, changed) {
     rows(now.consumers.map((c) => ({ ...c, stored: now.stored, erased: now.erased === true })), (/** @type {Reader} */ c) => c.name);
     hasLetter = now.consumers.some((c) => c.letter !== null);
     list.hidden = now.consumers.length === 0;
-    setText(nobody, admin ? "No push or consumer reads this topic." : "No push reads this topic.");
-    nobody.hidden = now.consumers.length > 0;
+    const hidden = now.hiddenConsumers ?? 0;
+    setText(nobody, hidden > 0 ? `${counted(hidden, "consumer of another caller is", "consumers of other callers are")} not shown.`
+      : admin ? "No push or consumer reads this topic." : "No push reads this topic.");
+    nobody.hidden = now.consumers.length > 0 && hidden === 0;
     hint.hidden = admin;
+    inLetter.hidden = !now.consumers.some((c) => c.push && c.letter !== null);
     element.hidden = false;
     return event;
   }
@@ -164,6 +177,9 @@ export function describe(reader, erased) {
     case "unknown":
       return says("", erased ? `The record was erased, and the server does not know whether it was delivered.${last}` : "The outcome is unknown. The server may not have read all dead letters, or this record's dead letter may have been deleted.");
     case "resent":
+      if (reader.outcome !== "delivered") { // the row names the retry topic, if it is known
+        return says("", reader.retriedTo === undefined ? `${givenUp} It was copied to a retry topic.` : givenUp);
+      }
       return says("good", givenUp + (last || " The target has since accepted it."));
     case "dismissed":
       return says("", `${givenUp} Dismissed without being resent.${delivered ? last : ""}`);
@@ -199,5 +215,8 @@ function passed({ outcome: how }, last) {
  * @returns {string}
  */
 function word({ state, outcome: how }) {
+  if (state === "resent" && how !== "delivered") {
+    return "retried";
+  }
   return (state === "passed" ? how ?? state : state).replace("-", " ");
 }

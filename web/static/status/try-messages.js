@@ -1,6 +1,7 @@
 // Shows the requests and responses of "Try it", with the fields that decide the outcome highlighted.
 
 import { breakable, h } from "./dom.js";
+import { counted } from "./format.js";
 import { layOut } from "./values.js";
 
 /** @typedef {{text: string, isHighlighted: boolean}} Line */
@@ -8,6 +9,10 @@ import { layOut } from "./values.js";
 // These match only the names of top-level fields, so a record's value is never highlighted, whatever it contains.
 const decisiveInRequest = /^ {2}"(epoch|baseSeq)":/;
 const decisiveInResponse = /^ {2}"(duplicate|offset|baseOffset|code|expectedSeq|currentEpoch|originalOffset)":/;
+
+// A browser takes minutes to lay out a line of a megabyte.
+const maxLineLength = 400;
+const maxLines = 60;
 
 /**
  * Returns the lines of a POST request.
@@ -31,7 +36,28 @@ export function requestLines(path, headers, body) {
  * @returns {Line[]}
  */
 function bodyLines(body, decisive) {
-  return (layOut(body) ?? body).split("\n").map((text) => ({ text, isHighlighted: decisive.test(text) }));
+  const all = (layOut(body) ?? body).split("\n");
+  const lines = all.slice(0, maxLines).map((text) => ({ text: shortenLine(text), isHighlighted: decisive.test(text) }));
+  return all.length > maxLines ? [...lines, { text: `… (${counted(all.length - maxLines, "more line")})`, isHighlighted: false }] : lines;
+}
+
+/**
+ * @param {string} text
+ * @returns {string}
+ */
+function shortenLine(text) {
+  return text.length > maxLineLength ? `${text.slice(0, maxLineLength)}… (${counted(text.length - maxLineLength, "more character")})` : text;
+}
+
+/**
+ * @param {{ok: boolean, text: string}} response
+ * @returns {"stored" | "duplicate" | "refused"}
+ */
+export function outcomeOf({ ok, text }) {
+  if (!ok) {
+    return "refused";
+  }
+  return text.includes('"duplicate":true') ? "duplicate" : "stored";
 }
 
 /**
@@ -42,11 +68,8 @@ function bodyLines(body, decisive) {
  * @returns {HTMLElement}
  */
 export function exchangeCard(name, request, response) {
-  const isDuplicate = response.text.includes('"duplicate":true');
-  const outcome = isDuplicate ? "duplicate" : response.ok ? "stored" : "refused";
-
   return h("li", { class: `panel answer${response.ok ? "" : " answer-refused"}` },
-    h("h2", null, name, " ", h("span", { class: `tag ${response.ok ? "good" : "wait"}` }, outcome)),
+    h("h2", null, name, " ", h("span", { class: `tag ${response.ok ? "good" : "wait"}` }, outcomeOf(response))),
     message("Request", "sent", request),
     message("Response", "received", bodyLines(response.text, decisiveInResponse)));
 }

@@ -1,9 +1,11 @@
 // The parts of all views: polling, links, tables.
 
 import { Problem, root, useToken } from "./api.js";
-import { h, inUse, keyed, replace, setAttribute, setText } from "./dom.js";
-import { count } from "./format.js";
+import { h, keyed, replace, setAttribute, setText } from "./dom.js";
+import { clock, count } from "./format.js";
+import { listHold } from "./hold.js";
 import { setName, wrappableName } from "./names.js";
+import { serverNow } from "./server-clock.js";
 import { savedField, savedState, saveState } from "./view-state.js";
 
 /**
@@ -78,13 +80,15 @@ function repeat(seconds, task, fail) {
   };
 }
 
+/** Forgets the token, and all that the page has loaded with it. */
+export function signOut() {
+  useToken("");
+  location.reload();
+}
+
 /** Returns a button that forgets the token, and asks for another one. */
 export function anotherToken() {
-  const onclick = () => {
-    useToken("");
-    location.reload();
-  };
-  return h("button", { type: "button", class: "small-button", onclick }, "Use another token");
+  return h("button", { type: "button", class: "small-button", onclick: signOut }, "Use another token");
 }
 
 /** Returns a note about a problem, with a link to its page. */
@@ -96,6 +100,26 @@ export function failure(error) {
     error.code === "forbidden" && !error.message.includes("scope") && "This needs a token with the admin scope. ", // it is another caller's
     error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
     error.code === "forbidden" && [" ", anotherToken()]);
+}
+
+// What to say of a problem that can end by itself, by its code.
+const pastSentences = {
+  "": "the request got no response",
+  "push-paused": "the record was not sent, because the push was paused",
+};
+
+/**
+ * Returns a note about a request that the page does not repeat. Nothing updates that note, so it says when the request
+ * failed, and not what the server's state is.
+ * @param {unknown} error
+ * @returns {HTMLElement}
+ */
+export function pastFailure(error) {
+  if (!(error instanceof Problem)) {
+    throw error;
+  }
+  const what = pastSentences[error.code] ?? `the request was refused: ${error.message}`;
+  return failure(new Problem({ code: error.code, detail: `At ${clock(serverNow())}, ${what}` }));
 }
 
 /**
@@ -148,7 +172,7 @@ export function searchBox(name, oninput) {
 const pageSize = 100; // rows
 
 /**
- * Returns a table: {element, order, searchText(), show(rows, more, searched), showPage(rows, index), sayIfEmpty(text)}.
+ * Returns a table: {element, order, searchText(), show(rows, more, searched), showPage(rows, id, more), sayIfEmpty(text)}.
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
@@ -159,12 +183,13 @@ const pageSize = 100; // rows
  *
  * key(row) identifies a row. With ask the server sorts: ask() is called when the order changes, and
  * more tells that there are further rows. With search the server searches: search() is called
- * when the text changes. showPage is for a view that pages through a list itself.
+ * when the text changes. showPage is for a view that pages through a list or filters it itself. Its id changes
+ * when the user has asked for other rows.
  *
- * While the pointer or the focus is in the table, its texts change but its rows do not move. Back restores
+ * While the user is in a table that holds, its texts change, but its rows move only on request. Back restores
  * the search, the order and the number of rows.
  */
-export function table({ name, columns, key, empty, sort, ask, search, cards = false, notes = /** @type {Node[]} */ ([]), failed = /** @type {(row: any) => boolean} */ (() => false) }) {
+export function table({ name, columns, key, empty, sort, ask, search, cards = false, holds = true, notes = /** @type {Node[]} */ ([]), failed = /** @type {(row: any) => boolean} */ (() => false) }) {
   let all = [];
   let last = []; // the visible rows
   let limit = savedState(`${name} rows`, pageSize);
@@ -181,7 +206,8 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   const words = searchBox(name, typed);
   const note = h("p", { class: "muted small" });
   const next = h("button", { type: "button", hidden: true, onclick: showMore }, "Show more");
-  const element = h("div", { class: "table-scroll" }, !ask && words, grid, note, next);
+  const hold = listHold(body, () => render(false));
+  const element = h("div", { class: "table-scroll" }, !ask && words, grid, note, next, hold.note);
   const rows = keyed(body, (row) => {
     const cells = columns.map((c, i) => {
       const content = c.node?.(row) ?? (c.to && h("a"));
@@ -245,7 +271,8 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
     let now = wanted();
     const rest = now.length > limit;
     now = now.slice(0, limit);
-    if (!moved && last.length > 0 && inUse(body)) {
+    const isOutdated = now.length !== last.length || now.some((row, i) => key(row) !== key(last[i]));
+    if (hold.keepsBack(holds && !moved && isOutdated)) {
       const known = new Map(all.map((row) => [key(row), row]));
       now = last.map((row) => known.get(key(row)) ?? row);
     }
@@ -283,9 +310,9 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
       [all, more, loaded] = [list, further, searched];
       render(other);
     },
-    showPage(list, index) {
-      const other = index !== page;
-      [all, page] = [list, index];
+    showPage(list, id, further = false) {
+      const other = id !== page;
+      [all, page, more] = [list, id, further];
       render(other);
     },
   };

@@ -1,0 +1,58 @@
+package endtoend
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageOffersACompleteCSVAndOneForSpreadsheets(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	long := strings.Repeat("a;", 20_000) + "end"
+	g.appendRecords("orders", 0, jsonRecord("anna", `"`+long+`"`))
+	p := openPage(t, g)
+	p.visit("#/topics/orders", "orders – oncelog")
+
+	if csv := p.download("csv"); !strings.Contains(csv, long) {
+		t.Errorf("the CSV has %d bytes, and lacks a part of the record", len(csv))
+	}
+	p.waitForMainText("CSV for spreadsheets, which shortens long values")
+	if csv := p.download("spreadsheet"); !strings.Contains(csv, "anna") || strings.Contains(csv, long) {
+		t.Errorf("the CSV for spreadsheets has %d bytes, want the record in a shorter form", len(csv))
+	}
+}
+
+func TestPageExportsARecordThatItsIdempotencyKeyHasFound(t *testing.T) {
+	g := newPageServerWithAuth(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, textRecord("another record"))
+	token := g.createToken("--scope", "produce,consume", "--name", "shop")
+	_, err := g.clientWithToken(token).AppendKeyed(t.Context(), "orders", 0, "note-17", textBatch("a note"))
+	must(t, err)
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true) // the page also looks the text up as an event id
+	p.useToken(token)
+
+	p.visit("#/topics/orders?q=note-17", "orders – oncelog")
+	p.wantSearchResults("No record contains this text (2 searched).")
+	if got := p.download("record"); !strings.Contains(got, "a note") || strings.Contains(got, "another record") {
+		t.Errorf("the export is %s, want only the record that was found", got)
+	}
+	p.wantNoMainText("Export the matches")
+}
+
+func TestPageMatchesAStarInQuotesLiterally(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, jsonRecord("starfish", "1"), jsonRecord("star*", "2"), jsonRecord("star*s", "3"))
+	p := openPage(t, g)
+	p.visit("#/topics/orders", "orders – oncelog")
+
+	p.search(`key="star*"`)
+	p.wantSearchResults("1 match in 3 records.", "p0 #1")
+	if got := p.download("ndjson"); strings.Count(got, "\n") != 1 {
+		t.Errorf("the export is %q, want one record", got)
+	}
+}

@@ -1,0 +1,64 @@
+package endtoend
+
+import "testing"
+
+func TestPageGivesTheReasonForEachRefusedToken(t *testing.T) {
+	g := newPageServerWithAuth(t)
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.waitForText("#sentence", "This server requires a token.")
+
+	for _, token := range []string{"wrong", "also-wrong"} {
+		p.fill("#token", token)
+		p.clickButton("main", "Sign in")
+		p.waitUntil(`document.querySelector("#token").value === "" && document.querySelector("#token-refusal").checkVisibility()`)
+		p.waitForText("#token-refusal", eval[string](p,
+			`fetch("events", { headers: { Authorization: "Bearer `+token+`" } }).then((r) => r.json()).then((p) => p.detail)`))
+	}
+
+	p.fill("#token", g.createToken("--scope", "produce"))
+	p.clickButton("main", "Sign in")
+	p.waitForText("#token-refusal", "needs the scope consume")
+}
+
+func TestPageShowsMetricsAndSignsAnAdminOut(t *testing.T) {
+	g := newPageServerWithAuth(t)
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.useToken(g.createToken("--scope", "admin"))
+
+	p.click("#metrics")
+	p.waitForText("#metrics-text", "# TYPE oncelog_")
+	p.checkAppearance("metrics")
+
+	p.click("#sign-out")
+	p.waitForText("#sentence", "This server requires a token.")
+	p.waitUntil(`!sessionStorage.getItem("oncelog.token") && document.querySelector("#sign-out").hidden`)
+}
+
+func TestPageClosesItsQuestionAtARevocation(t *testing.T) {
+	g, p, _ := startIncident(t, 1)
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	p.clickButton("main", "Dismiss all…")
+	p.waitForText("dialog", "Dismiss 1 dead letter")
+
+	g.runOnDataDir("token", "revoke", "--name", "anna")
+
+	p.waitForText("#sentence", "The server does not accept this token.")
+	p.waitUntil(`!document.querySelector("dialog")`)
+}
+
+func TestPageSaysWhoSeesATargetsResponse(t *testing.T) {
+	g, p, _ := startIncident(t, 1)
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	p.waitForMainText("Anybody who may read that topic also sees the responses")
+
+	p.click("#sign-out")
+	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
+	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
+	p.waitForMainText("oncelog-answer, where anybody who may read the dead-letter topic can see it")
+
+	p.visit("#/topics/payments-failed", "payments-failed – oncelog")
+	p.click(".records summary")
+	p.waitForMainText("oncelog-answer: no customer")
+}

@@ -1,0 +1,42 @@
+// Holds a list still while the user is in it, so that no row moves away from under the pointer, and says that it does.
+
+import { h, setText } from "./dom.js";
+
+/**
+ * Returns the hold of a list. Before the list moves its rows, it calls keepsBack, and leaves them if that returns true.
+ * The hold calls redraw when the reason for that may have ended. The note belongs next to the list.
+ * @param {HTMLElement} list
+ * @param {() => void} redraw
+ * @returns {{note: HTMLElement, keepsBack: (isOutdated: boolean) => boolean}}
+ */
+export function listHold(list, redraw) {
+  const note = h("p", { class: "note wait small held-note", role: "status" });
+  let isMouse = false; // a touch screen leaves :hover on the element that was last tapped
+
+  list.addEventListener("pointerover", (event) => {
+    isMouse = event.pointerType === "mouse";
+  });
+  for (const type of ["pointerleave", "focusout", "toggle"]) {
+    // The timer lets the focus arrive at its next element. A toggle event does not bubble, so it must be captured.
+    list.addEventListener(type, () => note.textContent !== "" && setTimeout(redraw), { capture: true });
+  }
+
+  function reason() {
+    if (list.querySelector("details[open]") !== null) {
+      return "a record is open";
+    }
+    if (isMouse && list.matches(":hover")) {
+      return "the pointer is on it";
+    }
+    return list.querySelector(":focus-visible") === null ? "" : "it has the keyboard focus";
+  }
+
+  return {
+    note,
+    keepsBack(isOutdated) {
+      const why = isOutdated ? reason() : "";
+      setText(note, why && `This list has changed, but is paused while ${why}.`);
+      return why !== "";
+    },
+  };
+}
