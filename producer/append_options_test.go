@@ -8,7 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-func TestAppendBatchWithStoresABookmarkOnce(t *testing.T) {
+func TestAppendBatchStoresABookmarkOnce(t *testing.T) {
 	w := newWorld(t)
 	client := mustClient(t, w)
 	if _, err := client.CreateTopic(t.Context(), openapi.CreateTopicRequest{Name: "pages"}); err != nil {
@@ -25,7 +25,7 @@ func TestAppendBatchWithStoresABookmarkOnce(t *testing.T) {
 	options := producer.BatchOptions{Sequence: &producer.Sequence{PID: claim.PID, Epoch: *claim.Epoch}, Bookmark: "page=2"}
 
 	for _, wantDuplicate := range []bool{false, true} {
-		ack, err := client.AppendBatchWith(t.Context(), "pages", 0, options, data)
+		ack, err := client.AppendBatch(t.Context(), "pages", 0, options, data)
 		if err != nil || ack.Duplicate != wantDuplicate {
 			t.Fatalf("got %+v, %v, want an acknowledgement with Duplicate %t", ack, err, wantDuplicate)
 		}

@@ -85,15 +85,15 @@ func TestClientAppendsAndReads(t *testing.T) {
 	var b batch.Builder
 	b.Add(&batch.Record{Value: []byte("bin"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	body := b.Build().Bytes
-	a := must[openapi.AppendResponse](t)(c.AppendBatch(ctx, "a", 0, &producer.Sequence{PID: id.PID, BaseSeq: 2}, body))
+	a := must[openapi.AppendResponse](t)(c.AppendBatch(ctx, "a", 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: id.PID, BaseSeq: 2}}, body))
 	if *a.BaseOffset != 2 || *a.NextSeq != 3 {
 		t.Errorf("AppendBatch = %+v, want offset 2 and next sequence 3", a)
 	}
-	if a = must[openapi.AppendResponse](t)(c.AppendBatch(ctx, "a", 0, nil, body)); a.NextSeq != nil {
+	if a = must[openapi.AppendResponse](t)(c.AppendBatch(ctx, "a", 0, producer.BatchOptions{}, body)); a.NextSeq != nil {
 		t.Errorf("AppendBatch without a sequence = %+v, want no next sequence", a)
 	}
 
-	_, err := c.AppendBatch(ctx, "a", 0, &producer.Sequence{PID: id.PID, BaseSeq: 9}, body)
+	_, err := c.AppendBatch(ctx, "a", 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: id.PID, BaseSeq: 9}}, body)
 	e, _ := errors.AsType[*producer.Error](err)
 	if e == nil || !errors.Is(err, producer.CodeOutOfOrderSequence) || !e.Retryable || *e.Problem.ExpectedSeq != 3 {
 		t.Errorf("AppendBatch after a gap = %v, want a retryable out-of-order-sequence that expects sequence 3", err)
@@ -443,9 +443,9 @@ func TestLostResponseBeforeARefusedConnection(t *testing.T) {
 	c := newClient(t, ts.URL)
 	_ = c.Ready(t.Context()) // so that the connection is not a new one
 
-	_, err := c.AppendKeyed(t.Context(), "a", 0, "key", []byte("batch"))
+	_, err := c.AppendBatch(t.Context(), "a", 0, producer.BatchOptions{IdempotencyKey: "key"}, []byte("batch"))
 	if producer.OutcomeOf(err) != openapi.Unknown {
-		t.Errorf("AppendKeyed = %v, want the outcome unknown", err)
+		t.Errorf("AppendBatch = %v, want the outcome unknown", err)
 	}
 }
 
@@ -457,7 +457,7 @@ func TestKeyedRetryMayNameAnotherPartition(t *testing.T) {
 	b.Add(&batch.Record{Value: []byte("v"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	body := b.Build().Bytes
 	for partition := range 2 {
-		a := must[openapi.AppendResponse](t)(c.AppendKeyed(ctx, "a", partition, "key", body))
+		a := must[openapi.AppendResponse](t)(c.AppendBatch(ctx, "a", partition, producer.BatchOptions{IdempotencyKey: "key"}, body))
 		if a.Partition != 0 || a.Duplicate != (partition == 1) {
 			t.Errorf("append to partition %d = %+v, want partition 0 and duplicate %t", partition, a, partition == 1)
 		}

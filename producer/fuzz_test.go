@@ -121,7 +121,7 @@ func FuzzAppendAnswer(f *testing.F) {
 		client := c.client(t)
 		_, err := client.Append(t.Context(), "t", 0, openapi.AppendRequest{})
 		c.checkResult(t, err)
-		_, err = client.AppendBatch(t.Context(), "t", 0, &producer.Sequence{}, body)
+		_, err = client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{Sequence: &producer.Sequence{}}, body)
 		c.checkResult(t, err)
 		checkProducer(t, c, "append")
 	})
@@ -162,7 +162,7 @@ func FuzzProblem(f *testing.F) {
 	f.Fuzz(func(t *testing.T, status uint16, retryAfter string, body []byte) {
 		c := newCannedResponse(status, openapi.ProblemContentType, retryAfter, body)
 		client := c.client(t)
-		_, err := client.AppendBatch(t.Context(), "t", 0, nil, nil)
+		_, err := client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{}, nil)
 		c.checkResult(t, err)
 		_, err = client.PartitionProducer(t.Context(), "t", 0, 0)
 		c.checkResult(t, err)

@@ -68,7 +68,7 @@ func appendNumbered(tb testing.TB, c *producer.Client, batches, recordsEach int)
 				Value: fmt.Appendf(nil, "%100d", i*recordsEach+j), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp,
 			})
 		}
-		_, err := c.AppendBatch(tb.Context(), "t", 0, nil, b.Encode().Bytes)
+		_, err := c.AppendBatch(tb.Context(), "t", 0, producer.BatchOptions{}, b.Encode().Bytes)
 		noError(tb, err)
 	}
 }

@@ -68,7 +68,7 @@ func (c *Client) Scan(ctx context.Context, topic string, partition int, r Read) 
 func (r Read) canFetchBinaryBatches() bool {
 	defaultPageSize := r.Limit == 0 && r.MaxBytes == 0
 	defaultEncoding := !r.Base64 && !r.Exact
-	unfiltered := r.Where == Conditions{} && r.Contains == ""
+	unfiltered := r.Where == Conditions{} && r.Contains == "" && r.Key == nil
 	return defaultPageSize && defaultEncoding && unfiltered
 }
 

@@ -31,7 +31,7 @@ func fillPartitions(t *testing.T, c *producer.Client, topic string, counts ...in
 		for i := range count {
 			b.Add(&batch.Record{Value: fmt.Append(nil, i), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 		}
-		response, err := c.AppendBatch(t.Context(), topic, partition, nil, b.Encode().Bytes)
+		response, err := c.AppendBatch(t.Context(), topic, partition, producer.BatchOptions{}, b.Encode().Bytes)
 		noError(t, err)
 
 		for i := range int64(count) {

@@ -37,7 +37,6 @@ type policyHistory struct {
 
 func newPolicyHistory(serial bool) *policyHistory {
 	h := &policyHistory{claimPolicy: newClaimPolicy(serial, 500_000), now: time.Unix(0, 0)}
-	h.canReleaseByGeneration = true
 	return h
 }
 
@@ -114,16 +113,6 @@ func TestClaimPolicy(t *testing.T) {
 	}
 }
 
-func TestClaimPolicyAsksAnOldServerForOnePartition(t *testing.T) {
-	h := newPolicyHistory(false)
-	h.canReleaseByGeneration = false
-	h.apply(policyStep{Call: "claim", First: 64, Count: 1})
-
-	if partitions, records := h.planClaim(h.now, 32, 500); partitions != 1 || records != 500 {
-		t.Errorf("got a claim for %d partitions and %d records, want 1 and 500", partitions, records)
-	}
-}
-
 // The other clients always share commits.
 func TestClaimPolicySharesCommits(t *testing.T) {
 	type steps = []policyStep
@@ -133,8 +122,8 @@ func TestClaimPolicySharesCommits(t *testing.T) {
 	heavyTraffic := steps{{Call: "write", Ms: 1}, {Call: "pages", Count: 100, Partitions: 3}}
 
 	for name, c := range map[string]struct {
-		steps                       steps
-		concurrent, oldServer, want bool
+		steps            steps
+		concurrent, want bool
 	}{
 		"a small claim":                 {steps: steps{fast, claim(15)}},
 		"a wide claim":                  {steps: steps{fast, claim(16)}, want: true},
@@ -143,10 +132,8 @@ func TestClaimPolicySharesCommits(t *testing.T) {
 		"a slow handler":                {steps: steps{slow, claim(65)}},
 		"heavy traffic":                 {steps: heavyTraffic, want: true},
 		"heavy traffic and concurrency": {steps: heavyTraffic, concurrent: true},
-		"an old server":                 {steps: steps{fast, claim(65)}, oldServer: true},
 	} {
 		h := newPolicyHistory(!c.concurrent)
-		h.canReleaseByGeneration = !c.oldServer
 		for _, step := range c.steps {
 			h.apply(step)
 		}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/oncelog/oncelog/producer/internal/txaccess"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // A worker splits its results at these limits before it sends them, because a refused transaction fails the server's
@@ -21,10 +21,10 @@ const (
 )
 
 // appendList describes the appends of a transaction, with one element for each destination.
-type appendList []txaccess.Append
+type appendList []producer.TxAppend
 
-func (l appendList) indexOf(d txaccess.Destination) int {
-	return slices.IndexFunc(l, func(a txaccess.Append) bool { return a.Destination == d })
+func (l appendList) indexOf(d producer.Destination) int {
+	return slices.IndexFunc(l, func(a producer.TxAppend) bool { return a.Destination == d })
 }
 
 // merge adds more to l, with new destinations at the end. Like append, it may modify l, and returns the result.
@@ -61,7 +61,7 @@ func (l appendList) hasRoomFor(more appendList) bool {
 // exceedsKnownLimit reports whether the server would refuse the transaction. It assumes no default for a topic's limit,
 // because a wrong guess would discard results that the server accepts.
 func (l appendList) exceedsKnownLimit() bool {
-	isTooLarge := func(a txaccess.Append) bool { return a.MaxBatchBytes > 0 && a.PayloadBytes > a.MaxBatchBytes }
+	isTooLarge := func(a producer.TxAppend) bool { return a.MaxBatchBytes > 0 && a.PayloadBytes > a.MaxBatchBytes }
 	return len(l) > maxDestinations || slices.ContainsFunc(l, isTooLarge)
 }
 

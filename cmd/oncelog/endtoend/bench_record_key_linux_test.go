@@ -46,7 +46,7 @@ func BenchmarkRecordKey(b *testing.B) {
 			cost := func(topic string) float64 {
 				return j.processorSeconds(func() {
 					j.repeat(c.requests, func(int) error {
-						_, err := client.AppendBatch(b.Context(), topic, 0, nil, body)
+						_, err := client.AppendBatch(b.Context(), topic, 0, producer.BatchOptions{}, body)
 						return err
 					})
 				})
@@ -95,7 +95,7 @@ func peakMiBWithDevices(b *testing.B, withProducerID bool, topicOf func(device s
 
 		body := batchWithRecordKeys(deviceReading, "device:"+device)
 		if !withProducerID {
-			_, err = client.AppendKeyed(ctx, topicOf(device), 0, device, body)
+			_, err = client.AppendBatch(ctx, topicOf(device), 0, producer.BatchOptions{IdempotencyKey: device}, body)
 			return err
 		}
 
@@ -103,7 +103,7 @@ func peakMiBWithDevices(b *testing.B, withProducerID bool, topicOf func(device s
 		if err != nil {
 			return err
 		}
-		_, err = client.AppendBatch(ctx, topicOf(device), 0, &producer.Sequence{PID: id.PID}, body)
+		_, err = client.AppendBatch(ctx, topicOf(device), 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: id.PID}}, body)
 		return err
 	})
 

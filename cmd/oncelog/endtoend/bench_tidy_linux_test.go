@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -131,9 +132,9 @@ func startLoadedServer(b *testing.B, batches [][]byte, keyed bool) *serverProces
 	for n, encoded := range batches {
 		writers.Go(func() (err error) {
 			if keyed {
-				_, err = g.client.AppendKeyed(ctx, "t", 0, strconv.Itoa(n), encoded)
+				_, err = g.client.AppendBatch(ctx, "t", 0, producer.BatchOptions{IdempotencyKey: strconv.Itoa(n)}, encoded)
 			} else {
-				_, err = g.client.AppendBatch(ctx, "t", 0, nil, encoded)
+				_, err = g.client.AppendBatch(ctx, "t", 0, producer.BatchOptions{}, encoded)
 			}
 			return err
 		})

@@ -83,14 +83,14 @@ func (s *backupLoad) run(ctx context.Context, partitions int) error {
 }
 
 func (s *backupLoad) send(ctx context.Context, b *sentBatch, twice bool) error {
-	ack, err := s.client.AppendBatch(ctx, "t", b.partition, &b.Sequence, b.body)
+	ack, err := s.client.AppendBatch(ctx, "t", b.partition, producer.BatchOptions{Sequence: &b.Sequence}, b.body)
 	if err != nil || ack.BaseOffset == nil {
 		return err
 	}
 
 	b.baseOffset = *ack.BaseOffset
 	if twice {
-		again, err := s.client.AppendBatch(ctx, "t", b.partition, &b.Sequence, b.body)
+		again, err := s.client.AppendBatch(ctx, "t", b.partition, producer.BatchOptions{Sequence: &b.Sequence}, b.body)
 		if err != nil {
 			return err
 		}
@@ -158,7 +158,7 @@ func TestBackupUnderLoad(t *testing.T) {
 		stored := h.countRecords("t", partitions)
 
 		for _, b := range before[i] {
-			ack, err := h.client.AppendBatch(t.Context(), "t", b.partition, &b.Sequence, b.body)
+			ack, err := h.client.AppendBatch(t.Context(), "t", b.partition, producer.BatchOptions{Sequence: &b.Sequence}, b.body)
 			if err != nil || !ack.Duplicate || ack.BaseOffset != nil && *ack.BaseOffset != b.baseOffset {
 				t.Fatalf("backup %d: a retry of %+v = %+v, %v; want a duplicate at offset %d",
 					i, b.Sequence, ack, err, b.baseOffset)

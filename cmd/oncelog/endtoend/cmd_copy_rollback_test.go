@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/transfer"
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -185,7 +186,7 @@ func appendNumbered(t *testing.T, g *serverProcess, prefix string, count int) {
 		for n := from; n < min(from+15_000, count); n++ {
 			b.Add(&batch.Record{Value: fmt.Append(nil, prefix, n), Timestamp: batch.NoTimestamp})
 		}
-		_, err := g.client.AppendKeyed(t.Context(), "t", 0, fmt.Sprint(prefix, from), b.Encode().Bytes)
+		_, err := g.client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{IdempotencyKey: fmt.Sprint(prefix, from)}, b.Encode().Bytes)
 		must(t, err)
 	}
 }

@@ -51,7 +51,7 @@ func TestFullListNamesTheDeadLetterThatBlocksIt(t *testing.T) {
 		for keys := range slices.Chunk(slices.Repeat([]string{key, "open"}, ranges), 1000) {
 			fail(keys...)
 		}
-		if _, err := g.client.DismissDeadLettersOfKey(t.Context(), "t", "shop", key); !errors.Is(err, producer.CodeTooLarge) {
+		if _, err := g.client.DismissDeadLetters(t.Context(), "t", "shop", openapi.DismissRequest{Key: key}); !errors.Is(err, producer.CodeTooLarge) {
 			must(t, err)
 		}
 	}

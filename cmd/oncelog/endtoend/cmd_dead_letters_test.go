@@ -3,7 +3,6 @@ package endtoend
 import (
 	"bytes"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -71,11 +70,11 @@ func TestDeadLettersOfOneKey(t *testing.T) {
 	g.putPush("t", "shop", openapi.PushRequest{URL: h.URL, DeadLetterTopic: "dead", MaxAttempts: new(1)})
 	g.awaitOpenDeadLetters("t", 7)
 
-	first, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "cus_7", producer.Page{Limit: 1})
+	first, err := g.client.DeadLetters(t.Context(), "t", "shop", producer.DeadLetterQuery{Key: "cus_7", Page: producer.Page{Limit: 1}})
 	if err != nil || first.Open != 2 || first.Items[0].Offset != 0 || first.NextPageToken == nil {
 		t.Fatalf("the first page = %+v, %v; want 2 open dead letters, offset 0 and a next page", first, err)
 	}
-	second, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "cus_7", producer.Page{Token: *first.NextPageToken})
+	second, err := g.client.DeadLetters(t.Context(), "t", "shop", producer.DeadLetterQuery{Key: "cus_7", Page: producer.Page{Token: *first.NextPageToken}})
 	if err != nil || len(second.Items) != 1 || second.Items[0].Offset != 3 {
 		t.Fatalf("the second page = %+v, %v; want only offset 3", second, err)
 	}
@@ -87,10 +86,6 @@ func TestDeadLettersOfOneKey(t *testing.T) {
 	for _, wrong := range []string{"--key=", "--key a --key b", "--key a --partition 0 --offset 0"} {
 		g.wantOutputContains(2, "dead-letters dismiss t shop "+wrong)
 		g.wantOutputContains(2, "push resend t shop "+wrong)
-	}
-	if _, err := g.client.DeadLettersOfKey(t.Context(), "t", "shop", "", producer.Page{}); !errors.Is(err,
-		producer.CodeMalformedRequest) {
-		t.Errorf("DeadLettersOfKey with an empty key = %v, want malformed-request", err)
 	}
 
 	for _, body := range []string{

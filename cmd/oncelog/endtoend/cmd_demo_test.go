@@ -126,7 +126,7 @@ func TestDemo(t *testing.T) {
 		t.Errorf("Consumer = %+v, %v; want a lag", billing, err)
 	}
 
-	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.Page{})
+	letters, err := client.DeadLetters(ctx, "invoices", "accounting", producer.DeadLetterQuery{})
 	if err != nil || letters.Open == 0 || letters.Items[0].Answer == nil {
 		t.Fatalf("DeadLetters = %+v, %v; want an open one with the target's response", letters, err)
 	}

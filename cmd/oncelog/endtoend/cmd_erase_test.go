@@ -42,7 +42,7 @@ func customers(from, count int) []byte {
 
 func (g *serverProcess) appendCustomers(partition, from, count int) openapi.AppendResponse {
 	g.tb.Helper()
-	ack, err := g.client.AppendKeyed(g.tb.Context(), "t", partition, fmt.Sprint("from-", from), customers(from, count))
+	ack, err := g.client.AppendBatch(g.tb.Context(), "t", partition, producer.BatchOptions{IdempotencyKey: fmt.Sprint("from-", from)}, customers(from, count))
 	if err != nil {
 		g.tb.Fatal(err)
 	}

@@ -235,7 +235,7 @@ func (m *serverMove) awaitPush(g *serverProcess) {
 
 func (m *serverMove) wantOpenDeadLetters(g *serverProcess, consumer string, want int) {
 	m.t.Helper()
-	if list, err := g.client.DeadLetters(m.t.Context(), m.topic, consumer, producer.Page{}); err != nil || list.Open != want {
+	if list, err := g.client.DeadLetters(m.t.Context(), m.topic, consumer, producer.DeadLetterQuery{}); err != nil || list.Open != want {
 		m.t.Fatalf("%s: DeadLetters = %+v, %v; want %d open", consumer, list, err, want)
 	}
 }

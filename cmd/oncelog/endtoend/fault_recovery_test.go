@@ -148,7 +148,7 @@ func fillFrom(ctx context.Context, client *producer.Client, topic string, batche
 	for n := range batches {
 		s := &producer.Sequence{PID: id.PID, Epoch: id.Epoch, BaseSeq: int64(n)}
 		if err := retryTransient(ctx, func() error {
-			_, err := client.AppendBatch(ctx, topic, 0, s, body)
+			_, err := client.AppendBatch(ctx, topic, 0, producer.BatchOptions{Sequence: s}, body)
 			return err
 		}); err != nil {
 			return err

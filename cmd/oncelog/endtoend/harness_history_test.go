@@ -150,7 +150,7 @@ func (w *crashWorker) sendBinary(
 		b.Add(&batch.Record{Value: []byte(p), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
 	}
 	s := &producer.Sequence{PID: w.pid, BaseSeq: baseSeq}
-	return w.client.AppendBatch(ctx, "t", partition, s, b.Build().Bytes)
+	return w.client.AppendBatch(ctx, "t", partition, producer.BatchOptions{Sequence: s}, b.Build().Bytes)
 }
 
 func (w *crashWorker) sendJSON(

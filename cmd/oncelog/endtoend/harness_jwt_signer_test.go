@@ -88,11 +88,11 @@ func (w *subjectsWrites) send(g *serverProcess, wantDuplicates bool) {
 		w.pid = &id.PID
 	}
 
-	ack, err := c.AppendBatch(ctx, w.topic, 0, &producer.Sequence{PID: *w.pid}, textBatch("numbered"))
+	ack, err := c.AppendBatch(ctx, w.topic, 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: *w.pid}}, textBatch("numbered"))
 	if err != nil || ack.Duplicate != wantDuplicates {
 		g.tb.Fatalf("the batch of %s gets %+v, %v; want duplicate: %t", w.subject, ack, err, wantDuplicates)
 	}
-	ack, err = c.AppendKeyed(ctx, w.topic, 0, "k", textBatch("keyed"))
+	ack, err = c.AppendBatch(ctx, w.topic, 0, producer.BatchOptions{IdempotencyKey: "k"}, textBatch("keyed"))
 	if err != nil || ack.Duplicate != wantDuplicates {
 		g.tb.Fatalf("the keyed append of %s gets %+v, %v; want duplicate: %t", w.subject, ack, err, wantDuplicates)
 	}
@@ -102,7 +102,7 @@ func (w *subjectsWrites) send(g *serverProcess, wantDuplicates bool) {
 func (w *subjectsWrites) wantIDRefusedTo(g *serverProcess, subject string, status int) {
 	g.tb.Helper()
 	c := g.clientWithToken(w.signer.token(subject))
-	_, err := c.AppendBatch(context.Background(), w.topic, 0, &producer.Sequence{PID: *w.pid, Epoch: 1}, textBatch("x"))
+	_, err := c.AppendBatch(context.Background(), w.topic, 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: *w.pid, Epoch: 1}}, textBatch("x"))
 	if refusal, ok := errors.AsType[*producer.Error](err); !ok || refusal.Status != status {
 		g.tb.Errorf("%s gets %v for the producer id of %s, want the status %d", subject, err, w.subject, status)
 	}

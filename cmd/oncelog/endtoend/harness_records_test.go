@@ -34,7 +34,7 @@ func (g *serverProcess) appendRecords(topic string, partition int, records ...ba
 		r.Timestamp = batch.NoTimestamp
 		b.Add(&r)
 	}
-	if _, err := g.client.AppendBatch(context.Background(), topic, partition, nil, b.Encode().Bytes); err != nil {
+	if _, err := g.client.AppendBatch(context.Background(), topic, partition, producer.BatchOptions{}, b.Encode().Bytes); err != nil {
 		g.tb.Fatal(err)
 	}
 }
@@ -155,7 +155,7 @@ func (s *manualProducer) sendWith(
 		})
 	}
 	seq := &producer.Sequence{PID: s.pid, Epoch: epoch, BaseSeq: baseSeq}
-	return client.AppendBatch(context.Background(), s.topic, s.partition, seq, b.Build().Bytes)
+	return client.AppendBatch(context.Background(), s.topic, s.partition, producer.BatchOptions{Sequence: seq}, b.Build().Bytes)
 }
 
 // mustSend sends a batch that must be accepted.

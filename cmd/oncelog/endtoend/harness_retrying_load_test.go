@@ -64,10 +64,11 @@ func (l *retryingLoad) produce(ctx context.Context, number int, pid int64) {
 		var ack openapi.AppendResponse
 		err := retryTransient(limited, func() (err error) {
 			if client := l.servers[at%len(l.servers)]; pid < 0 {
-				ack, err = client.AppendKeyed(limited, blindTopic, 0, value, textBatch(value))
+				ack, err = client.AppendBatch(limited, blindTopic, 0, producer.BatchOptions{IdempotencyKey: value}, textBatch(value))
 			} else {
-				ack, err = client.AppendBatch(limited, blindTopic, 0, &producer.Sequence{PID: pid, BaseSeq: seq},
+				ack, err = client.AppendBatch(limited, blindTopic, 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: pid, BaseSeq: seq}},
 					textBatch(value))
+
 			}
 			if err != nil {
 				at++

@@ -187,7 +187,7 @@ func (h *faultyHandler) progress() (accepted, newIDs int) {
 func (g *serverProcess) awaitOpenDeadLetters(topic string, open int) {
 	g.tb.Helper()
 	eventually(g.tb, func() error {
-		list, err := g.client.DeadLetters(context.Background(), topic, "shop", producer.Page{Limit: 1})
+		list, err := g.client.DeadLetters(context.Background(), topic, "shop", producer.DeadLetterQuery{Page: producer.Page{Limit: 1}})
 		if err == nil && (list.Open != open || !list.Complete) {
 			err = fmt.Errorf("got %+v, want a complete list of %d open dead letters", list, open)
 		}

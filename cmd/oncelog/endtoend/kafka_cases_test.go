@@ -221,7 +221,7 @@ func TestKafkaUnknownOffset(t *testing.T) {
 	}
 
 	sequence := &producer.Sequence{PID: p.PID}
-	if _, err := g.client.AppendBatch(t.Context(), "unknown", 0, sequence, storetest.Batch("x", 1).Bytes); err != nil {
+	if _, err := g.client.AppendBatch(t.Context(), "unknown", 0, producer.BatchOptions{Sequence: sequence}, storetest.Batch("x", 1).Bytes); err != nil {
 		t.Fatal(err)
 	}
 
@@ -339,7 +339,7 @@ func TestKafkaWithoutABroker(t *testing.T) {
 				return err
 			})
 
-			if _, err := writer.client.AppendKeyed(t.Context(), "t", p, fmt.Sprint("key", i), storetest.Texts("x").Bytes); err != nil {
+			if _, err := writer.client.AppendBatch(t.Context(), "t", p, producer.BatchOptions{IdempotencyKey: fmt.Sprint("key", i)}, storetest.Texts("x").Bytes); err != nil {
 				t.Fatal(err)
 			}
 			if err := poll.Wait(); err != nil || len(got.Records) != 1 {

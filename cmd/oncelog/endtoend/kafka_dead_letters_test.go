@@ -50,7 +50,7 @@ func TestKafkaGatewaysDismissAtTheSameTime(t *testing.T) {
 		t.Helper()
 		for _, g := range gateways {
 			for deadline := time.Now().Add(limit); ; time.Sleep(50 * time.Millisecond) {
-				list, err := g.client.DeadLetters(t.Context(), topic, "shop", producer.Page{})
+				list, err := g.client.DeadLetters(t.Context(), topic, "shop", producer.DeadLetterQuery{})
 				if err == nil && list.Open == want {
 					break
 				}

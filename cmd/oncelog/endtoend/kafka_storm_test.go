@@ -165,8 +165,9 @@ func TestKafkaForgottenProducer(t *testing.T) {
 	}
 
 	send := func(seq int64) error {
-		_, err := g.client.AppendBatch(t.Context(), "alone", 0, &producer.Sequence{PID: p.PID, BaseSeq: seq},
+		_, err := g.client.AppendBatch(t.Context(), "alone", 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: p.PID, BaseSeq: seq}},
 			storetest.Texts("x").Bytes)
+
 		return err
 	}
 

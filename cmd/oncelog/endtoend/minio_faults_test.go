@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // The refusal must be reliable, so it is expected in 25 of 25 attempts.
@@ -71,8 +72,9 @@ func TestMinIOOverASlowLink(t *testing.T) {
 		rand.Read(noise)
 		appends.Go(func() {
 			err := retryTransient(t.Context(), func() error { // the last ones need longer than an append waits
-				_, err := g.client.AppendKeyed(t.Context(), "orders", 0, fmt.Sprint(i),
+				_, err := g.client.AppendBatch(t.Context(), "orders", 0, producer.BatchOptions{IdempotencyKey: fmt.Sprint(i)},
 					textBatch(base64.StdEncoding.EncodeToString(noise)))
+
 				return err
 			})
 			if err != nil {

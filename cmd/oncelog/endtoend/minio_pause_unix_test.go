@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestMinIOPausedWriterWakesUp(t *testing.T) {
@@ -23,7 +24,7 @@ func TestMinIOPausedWriterWakesUp(t *testing.T) {
 	awaitResponse(t, next.url+"/readyz", "200 ")
 	t.Logf("the takeover took the silence and %v", (time.Since(paused) - silence).Round(time.Millisecond))
 	l.await(100)
-	if _, err := next.client.AppendKeyed(t.Context(), blindTopic, 0, "1-0", textBatch("1-0")); err != nil {
+	if _, err := next.client.AppendBatch(t.Context(), blindTopic, 0, producer.BatchOptions{IdempotencyKey: "1-0"}, textBatch("1-0")); err != nil {
 		t.Errorf("the new writer does not know a record of the old one: %v", err)
 	}
 	next.createTopic("later", 1, openapi.TopicConfig{})

@@ -23,7 +23,7 @@ import (
 // appendOnce appends a text with itself as the idempotency key, and expects an offset.
 func appendOnce(t *testing.T, g *serverProcess, value string, offset int64, duplicate bool) {
 	t.Helper()
-	ack, err := g.client.AppendKeyed(t.Context(), "orders", 0, value, textBatch(value))
+	ack, err := g.client.AppendBatch(t.Context(), "orders", 0, producer.BatchOptions{IdempotencyKey: value}, textBatch(value))
 	if err != nil || *ack.BaseOffset != offset || ack.Duplicate != duplicate {
 		t.Fatalf("%s: %+v, %v; want offset %d, duplicate %v", value, ack, err, offset, duplicate)
 	}
@@ -168,9 +168,9 @@ func TestMinIOOutage(t *testing.T) {
 
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	down.Store(true)
-	_, err := g.client.AppendKeyed(t.Context(), "orders", 0, "one", textBatch("one"))
+	_, err := g.client.AppendBatch(t.Context(), "orders", 0, producer.BatchOptions{IdempotencyKey: "one"}, textBatch("one"))
 	if e, ok := errors.AsType[*producer.Error](err); !ok || e.Code != producer.CodeCommitTimeout {
-		t.Errorf("at the start of the outage, AppendKeyed = %v, want commit-timeout", err)
+		t.Errorf("at the start of the outage, AppendBatch = %v, want commit-timeout", err)
 	}
 
 	awaitResponse(t, g.url+"/readyz", `"not-ready"`)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 )
 
 func TestPageOffersACompleteCSVAndOneForSpreadsheets(t *testing.T) {
@@ -29,7 +30,7 @@ func TestPageExportsARecordThatItsIdempotencyKeyHasFound(t *testing.T) {
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("another record"))
 	token := g.createToken("--scope", "produce,consume", "--name", "shop")
-	_, err := g.clientWithToken(token).AppendKeyed(t.Context(), "orders", 0, "note-17", textBatch("a note"))
+	_, err := g.clientWithToken(token).AppendBatch(t.Context(), "orders", 0, producer.BatchOptions{IdempotencyKey: "note-17"}, textBatch("a note"))
 	must(t, err)
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true) // the page also looks the text up as an event id

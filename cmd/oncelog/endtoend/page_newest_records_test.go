@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
@@ -26,7 +27,7 @@ func TestPageListsNewestRecordsFirst(t *testing.T) {
 			r.Timestamp = time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 			b.Add(&r)
 		}
-		_, err := g.client.AppendBatch(t.Context(), "orders", 1, nil, b.Encode().Bytes)
+		_, err := g.client.AppendBatch(t.Context(), "orders", 1, producer.BatchOptions{}, b.Encode().Bytes)
 		must(t, err)
 	}
 

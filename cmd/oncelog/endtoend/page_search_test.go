@@ -9,6 +9,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
@@ -36,7 +37,7 @@ func TestPageSearchesAndExports(t *testing.T) {
 	token := g.createToken("--scope", "produce,consume", "--name", "support")
 	var note batch.Builder
 	note.Add(&batch.Record{Value: []byte("a note"), ValueForm: batch.FormText, Timestamp: batch.NoTimestamp})
-	if _, err := g.clientWithToken(token).AppendKeyed(t.Context(), "orders", 1, "note-17", note.Encode().Bytes); err != nil {
+	if _, err := g.clientWithToken(token).AppendBatch(t.Context(), "orders", 1, producer.BatchOptions{IdempotencyKey: "note-17"}, note.Encode().Bytes); err != nil {
 		t.Fatal(err)
 	}
 

@@ -135,7 +135,7 @@ func TestOnlyTheGreediestPollerIsEvicted(t *testing.T) {
 	})
 
 	eventually(t, func() error {
-		_, err := g.clientWithToken(modest).AppendBatch(t.Context(), "t", 0, nil, storetest.Texts("x").Bytes)
+		_, err := g.clientWithToken(modest).AppendBatch(t.Context(), "t", 0, producer.BatchOptions{}, storetest.Texts("x").Bytes)
 		return err
 	})
 
@@ -156,7 +156,7 @@ func TestFollowingMorePartitionsThanConnections(t *testing.T) {
 	g.createTopic("t", partitions, openapi.TopicConfig{})
 
 	for n := range partitions {
-		_, err := g.client.AppendBatch(t.Context(), "t", n, nil, storetest.Texts("x").Bytes)
+		_, err := g.client.AppendBatch(t.Context(), "t", n, producer.BatchOptions{}, storetest.Texts("x").Bytes)
 		must(t, err)
 	}
 
@@ -189,7 +189,7 @@ func TestPollsDoNotEvictSlowReaders(t *testing.T) {
 	const maxConns, size = 20, 1 << 20
 	g := newServerWithAuth(t, "--max-connections", strconv.Itoa(maxConns))
 	g.createTopic("t", 1, openapi.TopicConfig{})
-	_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", size)).Bytes)
+	_, err := g.client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{}, storetest.Texts(strings.Repeat("x", size)).Bytes)
 	must(t, err)
 
 	token := g.createToken("--scope", "consume", "--name", "reader")
@@ -233,7 +233,7 @@ func TestSlowStreamsDoNotBlockNewOnes(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	for range 200 { // more than the kernel buffers for a client that does not read
-		_, err := g.client.AppendBatch(t.Context(), "t", 0, nil, storetest.Texts(strings.Repeat("x", 64<<10)).Bytes)
+		_, err := g.client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{}, storetest.Texts(strings.Repeat("x", 64<<10)).Bytes)
 		must(t, err)
 	}
 
@@ -264,7 +264,7 @@ func TestSlowReadersGetWholeResponses(t *testing.T) {
 
 			for n := range 140 { // 5 MiB to partition 0, and 4 MiB to the others
 				r := batch.Record{Key: []byte("k"), Value: make([]byte, 64<<10), Timestamp: batch.NoTimestamp}
-				_, err := g.client.AppendBatch(t.Context(), "wide", max(0, n-80)%20, nil, storetest.Records(r).Bytes)
+				_, err := g.client.AppendBatch(t.Context(), "wide", max(0, n-80)%20, producer.BatchOptions{}, storetest.Records(r).Bytes)
 				must(t, err)
 			}
 

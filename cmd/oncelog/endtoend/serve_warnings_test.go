@@ -20,7 +20,7 @@ func TestAdviceOnRetentionFreesAFullStore(t *testing.T) {
 	n := 0
 	appendMore := func() error {
 		n++
-		_, err := g.client.AppendKeyed(t.Context(), "t", 0, fmt.Sprint(n), customers(0, 400))
+		_, err := g.client.AppendBatch(t.Context(), "t", 0, producer.BatchOptions{IdempotencyKey: fmt.Sprint(n)}, customers(0, 400))
 		return err
 	}
 

@@ -35,8 +35,9 @@ func (w *world) forgetProducer(partition int) {
 		Headers: content.Headers, Timestamp: batch.NoTimestamp,
 	})
 
-	response, err := w.operator.AppendBatch(w.ctx, inputTopic, partition,
-		&producer.Sequence{PID: id.PID, Epoch: id.Epoch}, b.Build().Bytes)
+	response, err := w.operator.AppendBatch(w.ctx, inputTopic, partition, producer.BatchOptions{Sequence: &producer.Sequence{PID: id.PID, Epoch: id.Epoch}},
+		b.Build().Bytes)
+
 	w.must(err)
 	w.noteOutcome(rec, producer.Ack{Offset: *response.BaseOffset}, nil)
 	w.expireProducers(partition)

@@ -5,6 +5,7 @@ import { aboutTarget, deliveryPanel, scheduleButton } from "./delivery.js";
 import { copy, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
+import { singlePress } from "./press.js";
 import { localTimes, setAdvice } from "./prose.js";
 import { similarFindings, unlistedProducersNote } from "./similar-findings.js";
 import { storedSet } from "./storage.js";
@@ -90,7 +91,7 @@ export function findingList(refresh, open) {
     const sentence = h("span");
     const when = h("span", { class: "faint small when" });
     const advice = h("p");
-    const button = h("button", { type: "button", class: "small-button", onclick: () => onSeen(f) }, "Mark as seen");
+    const button = h("button", { type: "button", class: "small-button", ...singlePress(() => onSeen(f)) }, "Mark as seen");
     const report = h("div", { class: "part" });
     const links = h("span", { class: "links" });
     let linked = "";

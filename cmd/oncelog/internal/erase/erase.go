@@ -67,7 +67,8 @@ func (e *Eraser) Key(ctx context.Context, partitions []openapi.Partition, key st
 	defer end()
 
 	find := func(ctx context.Context, p *openapi.Partition, read producer.Read) (openapi.RecordList, error) {
-		return e.Client.RecordsWithKey(ctx, p.Topic, p.Partition, key, read)
+		read.Key = &key
+		return e.Client.Records(ctx, p.Topic, p.Partition, read)
 	}
 	return fanout.Each(ctx, partitions, func(p openapi.Partition) error {
 		existed := func(r *openapi.StoredRecord) (bool, error) { return r.Offset < p.NextOffset, nil }

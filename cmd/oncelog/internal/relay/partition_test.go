@@ -29,7 +29,7 @@ func TestRecordsArriveUnchanged(t *testing.T) {
 		records.Add(&r)
 	}
 
-	_, err := source.client.AppendBatch(t.Context(), topic, 0, nil, records.Encode().Bytes)
+	_, err := source.client.AppendBatch(t.Context(), topic, 0, producer.BatchOptions{}, records.Encode().Bytes)
 	must(t, err)
 	time.Sleep(2 * time.Millisecond) // so that an arrival time of the target would differ
 
@@ -135,7 +135,7 @@ func TestOnlyTheValueOfALargeRecordMustFit(t *testing.T) {
 	value := strings.Repeat("x", 1000)
 	var records batch.Builder
 	records.Add(&batch.Record{Key: []byte("evt_1"), Value: []byte(value)})
-	_, err := source.client.AppendBatch(t.Context(), topic, 0, nil, records.Encode().Bytes)
+	_, err := source.client.AppendBatch(t.Context(), topic, 0, producer.BatchOptions{}, records.Encode().Bytes)
 	must(t, err)
 
 	relayAll(source, target)

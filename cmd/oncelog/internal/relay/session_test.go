@@ -212,13 +212,6 @@ func TestRefusesWhatItCannotRelay(t *testing.T) {
 
 	target.intercept(func(w http.ResponseWriter, r *http.Request, _ http.Handler) { http.NotFound(w, r) })
 	startRelay(source, target).wantFailure("TARGET", "not from an oncelog server")
-
-	target.intercept(func(w http.ResponseWriter, r *http.Request, server http.Handler) {
-		response := httptest.NewRecorder()
-		server.ServeHTTP(response, r)
-		_, _ = w.Write([]byte(strings.Replace(response.Body.String(), `"bookmarks"`, `"other"`, 1)))
-	})
-	startRelay(source, target).wantFailure("TARGET does not store bookmarks")
 }
 
 // The last commit of a fenced relay can arrive after those of its successor, and must not undo them.

@@ -70,7 +70,7 @@ func TestRestoreNamesAMissingTokenFile(t *testing.T) {
 		must(t, os.WriteFile(filepath.Join(c.Dir, "access.json"), nil, 0o600))
 		c.warnIfTokensAreMissing(cli.NewStdio(nil, &said, &said), c.Dir)
 
-		warning := accessFile + ", which does not exist, so the server would start open"
+		warning := accessFile + ", which does not exist, so the server would not start"
 		switch isRestored := exists(accessFile); {
 		case isRestored && said.Len() > 0:
 			t.Errorf("with %s, restore said %q, want nothing", accessFile, &said)

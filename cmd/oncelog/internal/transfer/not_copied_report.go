@@ -208,7 +208,7 @@ func (tc *topicComparer) compareConsumers(ctx context.Context, t *sourceAndTarge
 
 // reportUnresolvedDeadLetters adds a line to the report if the consumer has unresolved dead letters on the source.
 func (tc *topicComparer) reportUnresolvedDeadLetters(ctx context.Context, topic, consumer string) {
-	list, err := tc.copier.Source.DeadLetters(ctx, topic, consumer, producer.Page{Limit: 1})
+	list, err := tc.copier.Source.DeadLetters(ctx, topic, consumer, producer.DeadLetterQuery{Page: producer.Page{Limit: 1}})
 	if err == nil && !list.Complete {
 		err = errors.New("the server has not read all of them")
 	}

@@ -40,8 +40,8 @@ def apply(policy, now, step):
     return None
 
 
-def policy_after_claim(partitions, call_ms=1, releases_by_generation=True):
-    policy = ClaimPolicy(releases_by_generation)
+def policy_after_claim(partitions, call_ms=1):
+    policy = ClaimPolicy()
     policy.note_claim(NOW, range(partitions), partitions)
     policy.note_handler_time(call_ms / 1000)
     return policy
@@ -54,7 +54,7 @@ class ClaimPolicyTest(unittest.TestCase):
         for case in cases:
             with self.subTest(case["name"]):
                 on_gateway, now_ms = case.get("gateway", False), 0
-                policy = ClaimPolicy(releases_by_generation=True, min_claim_bytes=500_000, on_gateway=on_gateway)
+                policy = ClaimPolicy(min_claim_bytes=500_000, on_gateway=on_gateway)
                 for number, step in enumerate(case["steps"], 1):
                     if step["call"] == "wait":
                         now_ms += step["ms"]
@@ -62,18 +62,13 @@ class ClaimPolicyTest(unittest.TestCase):
                         self.assertEqual(apply(policy, now_ms / 1000, step), step.get("want"), f"step {number}: {step}")
 
     def test_starting_idle(self):
-        policy = ClaimPolicy(releases_by_generation=True, starts_idle=True)
+        policy = ClaimPolicy(starts_idle=True)
         policy.note_claim(NOW, [0], held=1)
         policy.note_handler_time(0)
         self.assertEqual(policy.plan_claim(NOW, free_permits=1, max_records=500), (2, 500))
 
         policy.note_write(NOW, 0.1)
         self.assertEqual(policy.plan_claim(NOW, free_permits=1, max_records=500), (256, 500), "after a slow write")
-
-    def test_old_server(self):
-        policy = policy_after_claim(65, releases_by_generation=False)
-        self.assertEqual(policy.plan_claim(NOW, free_permits=32, max_records=500), (1, 500))
-        self.assertTrue(policy.keeps_idle_partitions(NOW))
 
     def test_assuming_the_end_of_a_partition(self):
         for name, partitions, records, may_be_cut, ends_response, expected in [

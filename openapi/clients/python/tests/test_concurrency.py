@@ -239,9 +239,6 @@ class OptionTest(Case):
                 self.log.work(topic, "c", print, **options)
         with self.assertCode("malformed-request"):
             self.log.transform(topic, "c", print, concurrency=2)
-        old = httpx.MockTransport(lambda _: httpx.Response(200, json={"maxBodyBytes": 1, "capabilities": ["streams"]}))
-        with self.assertCode("unsupported"):
-            self.client(self.server.url, transport=old).work(topic, "c", print, concurrency=2)
 
     def test_serial_worker_sends_no_ranges(self):
         topic, bodies = self.keyed("ab"), []

@@ -22,7 +22,7 @@ class WideClaimTest(unittest.TestCase):
 
     def claim(self, records, handler_time=0.0):
         self.handler_time = handler_time
-        policy = ClaimPolicy(releases_by_generation=True)
+        policy = ClaimPolicy()
         policy.note_claim(self.now, range(PARTITIONS), held=PARTITIONS)
         policy.note_handler_time(handler_time)
 

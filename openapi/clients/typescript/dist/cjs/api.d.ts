@@ -232,7 +232,7 @@ export interface paths {
          * Allocate a producer ID
          * @description Allocates a new producer ID. No ID is ever allocated twice. The producer's epoch starts at 0, and its sequence starts at 0 in every partition.
          *
-         *     Store producer IDs as 64-bit integers. A new store allocates them from 0. With the header `Prefer: random-id`, it allocates a large ID instead, which another producer will not get even if the server restarts with an empty data directory.
+         *     Store producer IDs as 64-bit integers. They start at a large random number, so another producer will not get yours even if the server restarts with an empty data directory.
          *
          *     Scope: `produce`.
          */
@@ -870,7 +870,7 @@ export interface paths {
         };
         /**
          * Look up an idempotency key
-         * @description Returns the response that a retry of the append with this idempotency key would get. If the key is unknown, the append may still be in flight; to be sure that it is stored, send the append again.
+         * @description Returns the response that a retry of the append with this idempotency key would get, so `duplicate` is always true, even if the append was sent only once. If the key is unknown, the append may still be in flight; to be sure that it is stored, send the append again.
          *
          *     Scope: `produce`.
          */
@@ -946,7 +946,7 @@ export interface paths {
          * Append a batch
          * @description Appends one batch atomically: either all of its records are stored or none. With `pid`, `epoch` and `baseSeq`, the append is idempotent: a resent batch is not stored again, and gets a 200 with `duplicate` set to true. That response has the original offsets, which can be null if the batch is older than the producer's last five in the partition. If the request has neither those fields nor an Idempotency-Key, a retry may store the batch twice.
          *
-         *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected. The body may be compressed with gzip or zstd.
+         *     The body has one of four forms: a JSON batch; NDJSON (application/x-ndjson, application/jsonl or similar) with one record object per line; a binary batch (application/vnd.oncelog.batch); or, with any other media type, the value of one record. Send `pid`, `epoch` and `baseSeq` in the query, in the Producer-Id, Producer-Epoch and Producer-Seq headers, or in the body of a JSON batch. A number that is given in several places must be the same in all. If a JSON batch has null for these numbers, it needs an Idempotency-Key. A body that looks like a batch but lacks its Content-Type or Content-Encoding is rejected, and so is the media type of a multipart form or a compressed file. The body may be compressed with gzip or zstd.
          *
          *     A named producer can store a bookmark with the batch: up to 256 printable ASCII characters, in the `bookmark` field of a JSON batch, or in the Producer-Bookmark header with any body. A duplicate or rejected batch does not change the stored bookmark.
          *
@@ -1126,7 +1126,7 @@ export interface paths {
          *
          *     With `missingKey=store`, the server also stores records without a usable idempotency key, and NDJSON lines that are not valid JSON. The idempotency key of such a record is derived from the request's digest and the record's position in it, so only an identical request counts as a retry.
          *
-         *     With `idempotencyKeyFrom`, unknown query parameters are ignored, because senders may add their own. A GET or HEAD of the same URL returns 200 and no records, so senders can test it.
+         *     With `idempotencyKeyFrom`, unknown query parameters are ignored, because senders may add their own. A GET or HEAD of the same URL returns 200 and no records, so senders can test it. A GET with an idempotency key or unknown parameters is refused, because it was probably meant as an append.
          *
          *     The `partition` parameter selects the partition. Without it, the server chooses one by the record key, or else by the Idempotency-Key. Records with neither are distributed round-robin.
          *
@@ -1295,7 +1295,7 @@ export interface components {
             keyBase64?: string;
             /**
              * Format: date-time
-             * @description The record's timestamp: an RFC 3339 string, a database-style string such as 2026-01-02 03:04:05+00, or an integer in Unix milliseconds. A string must include a time zone. Defaults to the time at which the server receives the record.
+             * @description The record's timestamp: an RFC 3339 string, a database-style string such as 2026-01-02 03:04:05+00, or an integer in Unix milliseconds. A string must include a time zone. An integer of ten digits is refused, because it is in seconds. Defaults to the time at which the server receives the record.
              * @example 2026-01-02T03:04:05.678Z
              */
             timestamp?: string;
@@ -1949,7 +1949,7 @@ export interface components {
             expireAfterMs?: number;
             /**
              * Format: int64
-             * @description How long an Idempotency-Key is remembered, in milliseconds.
+             * @description How long an Idempotency-Key is remembered, in milliseconds. A retry after half of this time starts it again, except on Kafka.
              * @example 604800000
              */
             idempotencyMs?: number;
@@ -1991,25 +1991,25 @@ export interface components {
             requireIdempotence?: boolean;
             /**
              * Format: int64
-             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit. A partition can hold up to twice as much. 0 is refused.
              * @example -1
              */
             retentionBytes?: number;
             /**
              * Format: int64
-             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted, so a record can stay up to twice as long. 0 is refused.
              * @example -1
              */
             retentionMs?: number;
             /**
              * Format: int64
-             * @description The size at which a segment is closed, in bytes.
+             * @description The size at which a segment is closed, in bytes. Except on Kafka, it is closed earlier at half of `retentionBytes`.
              * @example 67108864
              */
             segmentBytes?: number;
             /**
              * Format: int64
-             * @description The age at which a segment is closed, in milliseconds.
+             * @description The age at which a segment is closed, in milliseconds. Except on Kafka, it is closed earlier at half of `retentionMs`.
              * @example 604800000
              */
             segmentMs?: number;
@@ -2152,7 +2152,7 @@ export interface components {
              */
             cause?: "target-fails" | "target-overloaded" | "keys-fail" | "key-busy" | "window-full";
             /**
-             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, append-by-get, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, file-replaced, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed, certificate-expiry, checkpoints-slow, kafka-keys, token-expiry, issuer-keys or partition-limit.
+             * @description The kind of finding. It is either one of the API's error codes, or one of disk-low, store-sparse, commits-slow, producers-many, strangers, consumer-stuck, consumer-behind, workers-stopped, dead-letters, hook-refused, hook-id-reused, hook-outage, push-behind, push-blocked, push-left-paused, push-trimmed, secret-key, file-replaced, bucket-outage, bucket-base, bucket-locked, writer-silent, took-over, restored, rolled-back, clock-ahead, records-missed, certificate-expiry, checkpoints-slow, kafka-keys, kafka-version, token-expiry, issuer-keys or partition-limit.
              * @example out-of-order-sequence
              */
             code: string;
@@ -2332,7 +2332,7 @@ export interface components {
              */
             detail: string;
         };
-        /** @description KeyResponse says where the first append with an idempotency key is stored. */
+        /** @description KeyResponse says where the first append with an idempotency key is stored. It is the response that a retry would get, so the field duplicate is true even if the append was sent only once. */
         KeyResponse: {
             /**
              * Format: date-time
@@ -2976,7 +2976,7 @@ export interface components {
             nextPageToken: string | null;
             /**
              * Format: int64
-             * @description The ID that your next POST /producers would get, without `Prefer: random-id`. Absent if the server will first skip a random number of IDs, and on a gateway. If you may see only your own blocks, it is also absent while none of them has an ID left.
+             * @description The ID that your next POST /producers would get. Absent if the server will first skip a random number of IDs, and on a gateway. If you may see only your own blocks, it is also absent while none of them has an ID left.
              * @example 3
              */
             nextPid?: number;
@@ -3400,7 +3400,7 @@ export interface components {
             expireAfterMs?: number;
             /**
              * Format: int64
-             * @description How long an Idempotency-Key is remembered, in milliseconds.
+             * @description How long an Idempotency-Key is remembered, in milliseconds. A retry after half of this time starts it again, except on Kafka.
              * @example 604800000
              */
             idempotencyMs?: number;
@@ -3437,25 +3437,25 @@ export interface components {
             requireIdempotence?: boolean;
             /**
              * Format: int64
-             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit. A partition can hold up to twice as much. 0 is refused.
              * @example -1
              */
             retentionBytes?: number;
             /**
              * Format: int64
-             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted, so a record can stay up to twice as long. 0 is refused.
              * @example -1
              */
             retentionMs?: number;
             /**
              * Format: int64
-             * @description The size at which a segment is closed, in bytes.
+             * @description The size at which a segment is closed, in bytes. Except on Kafka, it is closed earlier at half of `retentionBytes`.
              * @example 67108864
              */
             segmentBytes?: number;
             /**
              * Format: int64
-             * @description The age at which a segment is closed, in milliseconds.
+             * @description The age at which a segment is closed, in milliseconds. Except on Kafka, it is closed earlier at half of `retentionMs`.
              * @example 604800000
              */
             segmentMs?: number;
@@ -4140,6 +4140,12 @@ export interface components {
             eventId?: string;
             /**
              * Format: int64
+             * @description How many further consumers are left out, because they belong to other callers. An admin sees them all.
+             * @example 1
+             */
+            hiddenConsumers?: number;
+            /**
+             * Format: int64
              * @description The record's offset.
              * @example 23
              */
@@ -4790,7 +4796,7 @@ export interface components {
             expireAfterMs?: number | null;
             /**
              * Format: int64
-             * @description How long an Idempotency-Key is remembered, in milliseconds.
+             * @description How long an Idempotency-Key is remembered, in milliseconds. A retry after half of this time starts it again, except on Kafka.
              * @example 604800000
              */
             idempotencyMs?: number | null;
@@ -4827,25 +4833,25 @@ export interface components {
             requireIdempotence?: boolean | null;
             /**
              * Format: int64
-             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit.
+             * @description The size in bytes above which a partition's oldest segments are deleted, or -1 for no limit. A partition can hold up to twice as much. 0 is refused.
              * @example -1
              */
             retentionBytes?: number | null;
             /**
              * Format: int64
-             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted.
+             * @description How long records are retained, in milliseconds, or -1 to keep them forever. Only whole segments are deleted, so a record can stay up to twice as long. 0 is refused.
              * @example -1
              */
             retentionMs?: number | null;
             /**
              * Format: int64
-             * @description The size at which a segment is closed, in bytes.
+             * @description The size at which a segment is closed, in bytes. Except on Kafka, it is closed earlier at half of `retentionBytes`.
              * @example 67108864
              */
             segmentBytes?: number | null;
             /**
              * Format: int64
-             * @description The age at which a segment is closed, in milliseconds.
+             * @description The age at which a segment is closed, in milliseconds. Except on Kafka, it is closed earlier at half of `retentionMs`.
              * @example 604800000
              */
             segmentMs?: number | null;
@@ -5894,7 +5900,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Send `random-id`. The server then allocates a large random ID, which no other producer will get even if the server loses its data */
+                /** @description You can leave this out. `random-id` asks for a random ID, which is the default */
                 Prefer?: string;
             };
             path?: never;
@@ -6070,7 +6076,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Send `random-id`. A new name then gets a large random ID, which no other producer will get even if the server loses its data */
+                /** @description You can leave this out. `random-id` asks for a random ID, which is the default */
                 Prefer?: string;
             };
             path: {
@@ -9179,7 +9185,7 @@ export interface operations {
                 where?: string[];
                 /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
-                /** @description How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string */
+                /** @description How to guard against spreadsheet formulas. By default, a key or text that could run as a formula is encoded in base64, and such JSON is written on one line with its semicolons escaped. Base64 that begins with a plus, and a `contentType` with a formula, get an apostrophe. `none` disables all this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, puts an apostrophe before each formula instead of using base64, and truncates long rows */
                 escape?: "none" | "spreadsheet";
             };
             header?: never;
@@ -9265,7 +9271,7 @@ export interface operations {
                 where?: string[];
                 /** @description Only records that contain this string in their key, their value or a header value. The search ignores case, and also finds JSON-escaped and form-encoded occurrences */
                 contains?: string;
-                /** @description How to guard against spreadsheet formulas. By default, an apostrophe is prepended to any string that could be read as a formula, or that already starts with an apostrophe. `none` disables this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, writes JSON on one line with its semicolons escaped, and also guards against a formula that follows a semicolon, a tab or a line break within a string */
+                /** @description How to guard against spreadsheet formulas. By default, a key or text that could run as a formula is encoded in base64, and such JSON is written on one line with its semicolons escaped. Base64 that begins with a plus, and a `contentType` with a formula, get an apostrophe. `none` disables all this, for imports into databases. `spreadsheet` is for Excel and similar programs: it adds a byte order mark, puts an apostrophe before each formula instead of using base64, and truncates long rows */
                 escape?: "none" | "spreadsheet";
             };
             header?: never;
@@ -10912,7 +10918,7 @@ export interface operations {
                 close?: boolean;
             };
             header?: {
-                /** @description Any string that identifies this append. A retry with the same key is not stored again */
+                /** @description Any string that identifies this append. A retry with the same key is not stored again. It must be UTF-8. Other spellings of the name, such as X-Idempotency-Key, work too */
                 "Idempotency-Key"?: string;
             };
             path: {
@@ -11477,9 +11483,9 @@ export interface operations {
             query?: {
                 /** @description The event ID that the webhook's sender assigned */
                 eventId?: string;
-                /** @description An idempotency key that you have used. The key of a batch identifies the batch's first record */
+                /** @description The idempotency key of the record. The key of a batch identifies the batch's first record */
                 idempotencyKey?: string;
-                /** @description The caller that used the idempotency key, if it was not you. Requires the `admin` scope */
+                /** @description The caller that used the idempotency key, if it has its own keys. Requires the `admin` scope */
                 owner?: string;
                 /** @description The record's partition */
                 partition?: number;
@@ -11525,6 +11531,7 @@ export interface operations {
                      *       ],
                      *       "erased": false,
                      *       "eventId": "evt_2",
+                     *       "hiddenConsumers": 1,
                      *       "offset": 23,
                      *       "partition": 0,
                      *       "stored": true,

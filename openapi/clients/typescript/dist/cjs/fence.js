@@ -10,7 +10,7 @@ const errors_js_1 = require("./errors.js");
 const server_js_1 = require("./server.js");
 /** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
-const headerIsLost = "the storage engine cannot check that, or a proxy drops or does not allow the header Producer-Fence";
+const headerIsLost = "a proxy drops or does not allow the header Producer-Fence";
 /** Only web pages and their web workers have an origin. */
 const isInBrowser = () => "origin" in globalThis;
 /** Tells whether an error comes from an HTTP response, as opposed to a network failure or a timeout. */

@@ -9,14 +9,10 @@ export interface Limits {
     commitsWithin: boolean;
     /** True if a worker's claim may have the field `keep`, and its commit the field `after`. See docs/worker-protocol.md. */
     takesPositions: boolean;
-    /** True if a worker's claim may have the field `release`, which ends single leases. A lease's generation is its number. */
-    releasesByGeneration: boolean;
     /** How many ranges of offsets that were finished out of order a consumer may have in one partition. */
     maxDoneRanges: number | undefined;
     /** Tells whether a topic is under one of the server's stream prefixes. Such a topic is created by its first append. */
     isStream(topic: string): boolean;
-    /** Throws "unsupported" unless the server has the capability that a feature needs. */
-    require(capability: string, feature: string): void;
     /** Returns the number of partitions with which an append creates a missing topic; 0 if it does not. */
     newPartitions(topic: string): number;
 }

@@ -6,7 +6,7 @@
 //
 // A "bookmark" is a short text that the server stores for the producer in each partition (bookmark.ts). It also records the
 // "routing", which is the rule that maps keys to partitions, because all runs must send a key to the same partition.
-import { hasCode, OncelogError } from "../errors.js";
+import { OncelogError } from "../errors.js";
 import { partitionOf } from "../record.js";
 import { onExit } from "../runtime/process.js";
 import { path } from "../server.js";
@@ -24,7 +24,6 @@ export class RecordSkipper {
     #partitions = new Map();
     #topics = new Map();
     #loading;
-    #serverHasBookmarks = false;
     /** The error that has stopped the run, because the input differs from the stored records or cannot be checked against them. */
     #mismatch;
     #hasInput = false;
@@ -36,7 +35,7 @@ export class RecordSkipper {
         this.#name = name;
         this.#checked = checked;
     }
-    /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
+    /** Fetches what earlier runs have stored, only once. */
     load() {
         this.#loading ??= this.#load();
         return this.#loading;
@@ -71,8 +70,7 @@ export class RecordSkipper {
         partition.seen++;
         if (partition.seen > partition.stored) {
             record.partition = number;
-            if (this.#serverHasBookmarks)
-                record.bookmark = formatBookmark(topic.routing, partition.checksum);
+            record.bookmark = formatBookmark(topic.routing, partition.checksum);
             return undefined;
         }
         const mustCompare = this.#checked && partition.seen === partition.stored;
@@ -171,18 +169,7 @@ export class RecordSkipper {
     async #fetchBookmarks() {
         const url = path("producers", this.#name, "bookmarks");
         const request = { member: "items", deadline: this.#server.deadline() };
-        try {
-            const { items } = await this.#server.call("GET", url, request);
-            this.#serverHasBookmarks = true;
-            return items;
-        }
-        catch (error) {
-            if (!hasCode(error, "unsupported"))
-                throw error;
-            if (this.#checked)
-                throw uncheckable("the server does not store bookmarks");
-            return [];
-        }
+        return (await this.#server.call("GET", url, request)).items;
     }
     #partitionsOf(topic) {
         const partitions = this.#partitions.get(topic) ?? new Map();
@@ -217,8 +204,8 @@ export class RecordSkipper {
         if (widest)
             return widest;
         // No bookmark tells the routing. Any stored records are then assumed to come from a run without `resume`, which sends all keys
-        // to partition 0. Keys also stay there if the server cannot store bookmarks, because the next run could not learn the routing.
-        const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
+        // to partition 0.
+        const staysInFirst = partitions.some(({ stored }) => stored > 0);
         return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
     }
     #choosePartition(topic, record) {

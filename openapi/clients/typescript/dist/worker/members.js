@@ -2,7 +2,6 @@ const maxReleasesPerRequest = 1_024;
 const retryDelayMs = 1_000;
 export const generationsOf = (leases) => leases.map(({ generation }) => generation);
 export class MemberNames {
-    #job;
     #workerName;
     #held;
     #send;
@@ -15,8 +14,7 @@ export class MemberNames {
     #claiming = new Set();
     #isReleaseScheduled = false;
     #retryTimer;
-    constructor(job, workerName, held, send) {
-        this.#job = job;
+    constructor(workerName, held, send) {
         this.#workerName = workerName;
         this.#held = held;
         this.#send = send;
@@ -107,12 +105,8 @@ export class MemberNames {
         });
         this.#releasing.set(fields.member, released);
     }
-    /** Returns the names that can be released now. Without `release`, it first replaces the pending leases with their names. */
+    /** Returns the names that can be released now. */
     #releasableNames() {
-        if (!this.#job.releasesByGeneration) {
-            for (const { member } of this.#leasesToRelease.splice(0))
-                this.releaseName(member);
-        }
         if (this.#namesToRelease.size === 0)
             return [];
         const inUse = this.#namesInUse();

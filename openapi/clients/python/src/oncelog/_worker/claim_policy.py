@@ -44,14 +44,11 @@ class ClaimPolicy:
 
     def __init__(
         self,
-        releases_by_generation: bool,
         min_claim_bytes: int = _DEFAULT_CLAIM_BYTES,
         starts_idle: bool = False,
         on_gateway: bool = False,
     ) -> None:
         """With `starts_idle`, the first claims are as small as after an idle time, unless writes turn out slow."""
-        #: Whether the server can end single leases. Otherwise, the leases of one claim could only end together.
-        self.releases_by_generation = releases_by_generation
         self._min_claim_bytes, self._on_gateway = min_claim_bytes, on_gateway
         self._prompt_bytes = 0  # the size of the largest response since the last one that was late or failed
         self._lock = threading.Lock()
@@ -172,7 +169,7 @@ class ClaimPolicy:
             # release the surplus partitions.
             calls_to_fill = min(free_permits, max_records, _MAX_CLAIMED, max_bytes // self._bytes_per_record)
             leaves_calls_free = partitions * self._records_per_partition < calls_to_fill
-            can_claim_several = self.releases_by_generation and self._partitions_seen > 1
+            can_claim_several = self._partitions_seen > 1
 
             # With fast writes, small claims use up the free permits soon enough. One large claim could instead take all
             # of a small topic from other workers just before a burst. Until a call has ended, fast writes are only an
@@ -198,7 +195,7 @@ class ClaimPolicy:
             return self._partitions_seen <= MAX_KEPT and self._page_time() >= _MIN_CLAIMED_WORK
 
     def keeps_idle_partitions(self, now: float) -> bool:
-        return now >= self._keeps_none_until or not self.releases_by_generation
+        return now >= self._keeps_none_until
 
     def shares_commits(self, now: float) -> bool:
         """Tells whether the calls of one claim are fast enough to wait for each other, and share a commit."""
@@ -246,7 +243,7 @@ class ClaimPolicy:
         """Returns as many partitions as the handler gets through in about the time of another claim."""
         page_time = max(self._page_time(), 1e-6)  # a coarse clock measures 0
         wants_several = page_time < _FAST_PAGE or self._partitions_seen > MAX_KEPT
-        if self._had_slow_call or not wants_several or not self.releases_by_generation:
+        if self._had_slow_call or not wants_several:
             return 1
 
         work = min(max(self._write_time(now), _MIN_CLAIMED_WORK), _MAX_CLAIMED_WORK)

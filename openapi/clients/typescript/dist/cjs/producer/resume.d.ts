@@ -7,7 +7,7 @@ import type { ProducerIds } from "./producer_id.js";
 export declare class RecordSkipper {
     #private;
     constructor(server: Server, ids: ProducerIds, name: string, checked: boolean);
-    /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
+    /** Fetches what earlier runs have stored, only once. */
     load(): Promise<void>;
     /** Returns the metadata that a topic had at this run's first record for it, or undefined before that record. */
     peek(topic: string): TopicMetadata | undefined;

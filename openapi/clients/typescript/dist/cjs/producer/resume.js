@@ -27,7 +27,6 @@ class RecordSkipper {
     #partitions = new Map();
     #topics = new Map();
     #loading;
-    #serverHasBookmarks = false;
     /** The error that has stopped the run, because the input differs from the stored records or cannot be checked against them. */
     #mismatch;
     #hasInput = false;
@@ -39,7 +38,7 @@ class RecordSkipper {
         this.#name = name;
         this.#checked = checked;
     }
-    /** Fetches what earlier runs have stored, only once. Throws "unsupported" if the server cannot check the input. */
+    /** Fetches what earlier runs have stored, only once. */
     load() {
         this.#loading ??= this.#load();
         return this.#loading;
@@ -74,8 +73,7 @@ class RecordSkipper {
         partition.seen++;
         if (partition.seen > partition.stored) {
             record.partition = number;
-            if (this.#serverHasBookmarks)
-                record.bookmark = (0, bookmark_js_1.formatBookmark)(topic.routing, partition.checksum);
+            record.bookmark = (0, bookmark_js_1.formatBookmark)(topic.routing, partition.checksum);
             return undefined;
         }
         const mustCompare = this.#checked && partition.seen === partition.stored;
@@ -174,18 +172,7 @@ class RecordSkipper {
     async #fetchBookmarks() {
         const url = (0, server_js_1.path)("producers", this.#name, "bookmarks");
         const request = { member: "items", deadline: this.#server.deadline() };
-        try {
-            const { items } = await this.#server.call("GET", url, request);
-            this.#serverHasBookmarks = true;
-            return items;
-        }
-        catch (error) {
-            if (!(0, errors_js_1.hasCode)(error, "unsupported"))
-                throw error;
-            if (this.#checked)
-                throw uncheckable("the server does not store bookmarks");
-            return [];
-        }
+        return (await this.#server.call("GET", url, request)).items;
     }
     #partitionsOf(topic) {
         const partitions = this.#partitions.get(topic) ?? new Map();
@@ -220,8 +207,8 @@ class RecordSkipper {
         if (widest)
             return widest;
         // No bookmark tells the routing. Any stored records are then assumed to come from a run without `resume`, which sends all keys
-        // to partition 0. Keys also stay there if the server cannot store bookmarks, because the next run could not learn the routing.
-        const staysInFirst = partitions.some(({ stored }) => stored > 0) || !this.#serverHasBookmarks;
+        // to partition 0.
+        const staysInFirst = partitions.some(({ stored }) => stored > 0);
         return { hashOver: staysInFirst ? 1 : metadata.partitions, defaultPartition: 0 };
     }
     #choosePartition(topic, record) {

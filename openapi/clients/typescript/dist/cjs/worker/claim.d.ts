@@ -53,10 +53,7 @@ export declare class Claims {
     readonly url: string;
     readonly policy: ClaimPolicy;
     constructor(job: Job, name: string);
-    /**
-     * Tells whether the worker keeps partitions that have caught up. That is always worthwhile without `release`, because
-     * each claim leases only one partition.
-     */
+    /** Tells whether the worker keeps partitions that have caught up. */
     get keepsIdle(): boolean;
     /** Returns how many partitions a serial worker would claim now. */
     partitionsToClaim(): number;

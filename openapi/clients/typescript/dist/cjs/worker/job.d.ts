@@ -81,11 +81,6 @@ export interface Job extends ClientParts {
      * transaction. Gateways refuse both.
      */
     takesPositions?: boolean;
-    /**
-     * The server accepts `release` in claims, which ends single leases by their generation numbers. A storage engine without
-     * it can only end all leases of a member name together.
-     */
-    releasesByGeneration?: boolean;
     /** How many ranges of done offsets (ranges.ts) the server stores with a position. */
     maxDoneRanges?: number | undefined;
     /** It is aborted when the workers are to stop. */

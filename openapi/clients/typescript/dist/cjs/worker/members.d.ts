@@ -1,5 +1,4 @@
 import type { Attempt, Schemas } from "../server.js";
-import type { Job } from "./job.js";
 /** The fields by which the server identifies a lease. */
 export interface LeaseId {
     readonly member: string;
@@ -15,7 +14,7 @@ type SendRelease = (fields: ReleaseFields) => Promise<Attempt<unknown>>;
 export declare const generationsOf: (leases: LeaseId[]) => number[];
 export declare class MemberNames {
     #private;
-    constructor(job: Job, workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease);
+    constructor(workerName: string, held: ReadonlySet<LeaseId>, send: SendRelease);
     /** Returns the member name for a claim, and the leases that the claim should release. Other pending releases are sent separately. */
     beginClaim(): {
         member: string;

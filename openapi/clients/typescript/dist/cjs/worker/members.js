@@ -6,7 +6,6 @@ const retryDelayMs = 1_000;
 const generationsOf = (leases) => leases.map(({ generation }) => generation);
 exports.generationsOf = generationsOf;
 class MemberNames {
-    #job;
     #workerName;
     #held;
     #send;
@@ -19,8 +18,7 @@ class MemberNames {
     #claiming = new Set();
     #isReleaseScheduled = false;
     #retryTimer;
-    constructor(job, workerName, held, send) {
-        this.#job = job;
+    constructor(workerName, held, send) {
         this.#workerName = workerName;
         this.#held = held;
         this.#send = send;
@@ -111,12 +109,8 @@ class MemberNames {
         });
         this.#releasing.set(fields.member, released);
     }
-    /** Returns the names that can be released now. Without `release`, it first replaces the pending leases with their names. */
+    /** Returns the names that can be released now. */
     #releasableNames() {
-        if (!this.#job.releasesByGeneration) {
-            for (const { member } of this.#leasesToRelease.splice(0))
-                this.releaseName(member);
-        }
         if (this.#namesToRelease.size === 0)
             return [];
         const inUse = this.#namesInUse();

@@ -87,19 +87,16 @@ function checkConcurrency(concurrency, workers, transforms) {
 /** Fetches the server's capabilities and checks the dead-letter topic, before the workers' first claim. */
 async function prepare(job, transforms) {
     const { server, claim, stop } = job;
-    const { concurrency = 1, deadLetterTopic } = job.options;
+    const { deadLetterTopic } = job.options;
     try {
         if (deadLetterTopic !== undefined)
             await (0, dead_letters_js_1.checkDeadLetterTopic)(server, deadLetterTopic, stop);
         const limits = await (0, limits_js_1.fetchLimits)(server, Infinity, stop);
-        if (concurrency > 1)
-            limits.require("done", "concurrency"); // its commits list the offsets that are `done`
         // `untilClosed` ends a claim's wait once a closed topic is consumed. It also makes the server split up a crashed worker's
         // partitions, so a gateway needs it too, although it cannot close topics.
         claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
-        job.releasesByGeneration = limits.releasesByGeneration;
         job.commitsWithin = limits.commitsWithin;
         job.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(job, transforms);
