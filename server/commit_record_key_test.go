@@ -139,13 +139,14 @@ func TestSubjectCannotExceedTheBatchLimitWithACopiedRecord(t *testing.T) {
 	}
 }
 
-// Records reach an engine only through its method Commit. A new route that called it directly, or made a checkedUnit of
-// its own, would let a subject write under any key. Use commitWithTimeout or checkRecordKeys instead.
+// Records reach an engine only through Commit and CommitEach. A new route that called them directly, or made a
+// checkedUnit of its own, would let a subject write under any key. Use commitWithTimeout or checkRecordKeys instead.
 func TestNoRouteCommitsWithoutCheckingRecordKeys(t *testing.T) {
 	t.Parallel()
 	want := []string{
 		"commit.go checkRecordKeys",
 		"commit.go commit",
+		"commit.go commitEach",
 		"internal/durable/append.go commitAppend", // calls commitWithTimeout
 
 		// Pushes and retries of dead letters need the scope admin, which no subject has.
@@ -186,7 +187,7 @@ func TestNoRouteCommitsWithoutCheckingRecordKeys(t *testing.T) {
 func canBypassRecordKeys(node ast.Node) bool {
 	switch node := node.(type) {
 	case *ast.SelectorExpr:
-		return node.Sel.Name == "Commit"
+		return node.Sel.Name == "Commit" || node.Sel.Name == "CommitEach"
 	case *ast.CompositeLit:
 		return node.Type != nil && strings.Contains(types.ExprString(node.Type), "checkedUnit")
 	default:
