@@ -13,6 +13,8 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -46,6 +48,35 @@ func BenchmarkSendClientAlone(b *testing.B) {
 		b.Fatal(err)
 	}
 	benchmarkSend(b, p)
+}
+
+// BenchmarkAppend measures callers that each wait for an append with an idempotency key.
+func BenchmarkAppend(b *testing.B) {
+	for _, callers := range []int{1, 64} {
+		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
+			p, err := producer.New(served.Topics(b, 1, "t"))
+			noError(b, err)
+			defer closeProducer(b, p)
+
+			r := producer.Record{Topic: "t", Value: make([]byte, benchRecordBytes), ValueFormat: producer.FormatBytes}
+			var started atomic.Int64
+			appendUntilDone := func() {
+				for n := started.Add(1); n <= int64(b.N); n = started.Add(1) {
+					if _, err := p.Append(context.Background(), r, strconv.FormatInt(n, 10)); err != nil {
+						b.Error(err)
+					}
+				}
+			}
+
+			measure(b, func() {
+				var running sync.WaitGroup
+				for range callers {
+					running.Go(appendUntilDone)
+				}
+				running.Wait()
+			})
+		})
+	}
 }
 
 // BenchmarkOneByOne measures a hand-written loop for comparison. It sends one request for each record, and waits

@@ -16,12 +16,19 @@ import (
 // token from an environment variable may have.
 func WithToken(token string) ClientOption {
 	token = textfile.Unquote(token)
-	return WithTokenFunc(func(context.Context) (string, error) { return token, nil })
+	return withClientToken(func(context.Context) (string, error) { return token, nil })
+}
+
+// withClientToken is [WithTokenFunc] for a function that ignores its context.
+func withClientToken(f func(context.Context) (string, error)) ClientOption {
+	return func(c *Client) { c.tokens = &tokenSource{get: f, ignoresContext: true} }
 }
 
 // WithTokenFunc calls f for each request, and sends the result as a bearer token. f must be safe for concurrent
 // use, and should keep a token until it is about to expire, as a TokenSource of golang.org/x/oauth2 does. If f
 // is nil, no token is sent.
+//
+// The token may depend on the caller's context, so concurrent calls of [Producer.Append] do not share requests.
 //
 // Whitespace around the result is removed. An empty result is sent too, so f should return an error if it has no token.
 //
@@ -41,7 +48,7 @@ func WithTokenFunc(f func(context.Context) (string, error)) ClientOption {
 // that was read is used.
 func WithTokenFile(path string) ClientOption {
 	var last atomic.Value
-	return WithTokenFunc(func(context.Context) (string, error) {
+	return withClientToken(func(context.Context) (string, error) {
 		token, err := textfile.ReadToken(path)
 		if err == nil {
 			last.Store(token)
@@ -55,11 +62,14 @@ func WithTokenFile(path string) ClientOption {
 
 // A tokenSource gives each request its bearer token. A nil *tokenSource sends none.
 type tokenSource struct {
-	get func(context.Context) (string, error)
+	get            func(context.Context) (string, error)
+	ignoresContext bool // get returns the same token for all callers
 
 	hasWorked atomic.Bool // get has returned a token
 	isRefused atomic.Bool // the server has refused a token permanently, and has accepted none since
 }
+
+func (s *tokenSource) isSameForAllCallers() bool { return s == nil || s.ignoresContext }
 
 // A sentToken is the token of one request.
 type sentToken struct {
