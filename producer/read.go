@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/durations"
 	"github.com/oncelog/oncelog/producer/internal/outage"
 	"github.com/oncelog/oncelog/producer/internal/page"
 )
@@ -142,7 +143,7 @@ func (r *partitionReader) run(ctx context.Context, yield func(Stored, error) boo
 		}
 
 		from = p.NextOffset
-		if stalled && !sleep(ctx, emptyPollDelay) {
+		if stalled && !durations.Sleep(ctx, emptyPollDelay) {
 			yield(Stored{}, ctx.Err())
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer/internal/durations"
 	"github.com/oncelog/oncelog/producer/internal/outage"
 )
 
@@ -170,7 +171,7 @@ func retry(ctx context.Context, b backoff, try func() error) error {
 
 		lastFailure = err
 		loop.Failed(ctx, began, err)
-		if !sleep(ctx, b.delay(failures, e.RetryAfter)) {
+		if !durations.Sleep(ctx, b.delay(failures, e.RetryAfter)) {
 			return extendCause(err, func(cause error) error {
 				return lastAttemptError{cmp.Or(cause, ctx.Err()), ctx.Err()}
 			})
@@ -252,15 +253,3 @@ type lastAttemptError struct{ failure, contextErr error }
 func (e lastAttemptError) Error() string { return e.failure.Error() }
 
 func (e lastAttemptError) Unwrap() []error { return []error{e.failure, e.contextErr} }
-
-// sleep waits for d and returns true, or returns false as soon as ctx ends.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

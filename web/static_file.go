@@ -5,11 +5,12 @@ import (
 	"compress/gzip"
 	"crypto/sha256"
 	"encoding/base64"
+	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 const mediaHTML = "text/html; charset=utf-8"
@@ -40,7 +41,7 @@ func newStaticFile(media string, data []byte) *staticFile {
 	return f
 }
 
-// ServeHTTP serves the file for GET and HEAD requests, with support for gzip and If-None-Match.
+// ServeHTTP serves the file for GET and HEAD requests, compressed with gzip if the client accepts that.
 func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")
@@ -57,19 +58,22 @@ func (f *staticFile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 
 	h.Set("Etag", tag)
-	cached := slices.ContainsFunc(strings.Split(r.Header.Get("If-None-Match"), ","), func(t string) bool {
-		return strings.TrimPrefix(strings.TrimSpace(t), "W/") == tag
-	})
-	if cached {
-		w.WriteHeader(http.StatusNotModified)
-		return
-	}
-
 	h.Set("Content-Type", f.mediaType)
-	h.Set("Content-Length", strconv.Itoa(len(f.head)+len(data)))
-	w.WriteHeader(http.StatusOK)
-	_, _ = w.Write(f.head) // a write fails only if the client has disconnected
-	_, _ = w.Write(data)
+	size := int64(len(f.head) + len(data))
+	if h.Get("Content-Encoding") != "" {
+		h.Set("Content-Length", strconv.FormatInt(size, 10)) // ServeContent leaves it out for compressed content
+	}
+	http.ServeContent(w, r, "", time.Time{}, io.NewSectionReader(joinedBytes{f.head, data}, 0, size))
+}
+
+// joinedBytes reads two slices as one, without copying them.
+type joinedBytes struct{ first, second []byte }
+
+// ReadAt implements [io.ReaderAt], for a range that lies within the slices.
+func (j joinedBytes) ReadAt(p []byte, offset int64) (int, error) {
+	inFirst := min(int(offset), len(j.first))
+	n := copy(p, j.first[inFirst:])
+	return n + copy(p[n:], j.second[int(offset)-inFirst:]), nil
 }
 
 // acceptsGzip reports whether an Accept-Encoding header lists gzip and does not disable it with q=0.

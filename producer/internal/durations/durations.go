@@ -1,5 +1,5 @@
-// Package durations points out a [time.Duration] that was written as a plain number. Go reads such a number as
-// nanoseconds, whereas the other clients and Kafka's settings take seconds or milliseconds.
+// Package durations waits for a [time.Duration], and points out one that was written as a plain number. Go reads such
+// a number as nanoseconds, whereas the other clients and Kafka's settings take seconds or milliseconds.
 package durations
 
 import (
