@@ -7,9 +7,8 @@ import (
 	"strings"
 )
 
-// newWorkerNames returns the names of a process's workers. They are numbered from a random multiple of 1,000, as in the
-// Python and TypeScript clients. A claim ends all leases of its name, so two processes with the same names would take
-// each other's partitions without end.
+// newWorkerNames returns the names of a process's workers, which are numbered from a random start. A claim ends all
+// leases of its name, so two processes with the same names would take each other's partitions without end.
 func newWorkerNames(member string, workers int) []string {
 	first := 1000 * (1 + rand.Int64N(1_000_000_000))
 
