@@ -17,7 +17,6 @@ x-kafka: &kafka
     KAFKA_MIN_INSYNC_REPLICAS: 2
     KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
     KAFKA_PRODUCER_ID_EXPIRATION_MS: 604800000 # see docs/cluster.md
-    KAFKA_OFFSETS_RETENTION_MINUTES: 43200
 
 x-oncelog: &oncelog
   image: oncelog
