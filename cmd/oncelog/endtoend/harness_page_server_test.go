@@ -15,8 +15,8 @@ import (
 //	ONCELOG_PAGE_STORE=bucket bash .ci/minio -- go test -run TestPage ./cmd/oncelog/endtoend
 //	ONCELOG_PAGE_STORE=kafka go test -run TestPage ./cmd/oncelog/endtoend
 //
-// The second needs a cluster as in [testCluster], and deletes all of its topics. The tests of what Kafka lacks, such as
-// snapshots and erasure, then fail.
+// The second needs a cluster as in [testCluster], and deletes all of its topics. Tests that need a feature of the local
+// store then fail, such as those that erase on Kafka, or that restore a backup into a server with a bucket.
 const pageStoreVariable = "ONCELOG_PAGE_STORE"
 
 // newPageServer starts a server for a browser test and marks the test as parallel. A tab takes seconds of CPU time, so
@@ -47,7 +47,8 @@ func preparePageTest(t *testing.T) []string {
 	switch os.Getenv(pageStoreVariable) {
 	case "bucket":
 		p := newStoreInMinIO(t)
-		return p.withBucketFlags("--bucket", p.url, "--bucket-every", "10ms")
+		return p.withBucketFlags("--bucket", p.url, "--bucket-every", "10ms",
+			"--secret-key-file", writeTempFile(t, pageSecretKey))
 	case "kafka": // the tests use the same names for their topics, so they cannot share a cluster in parallel
 		return []string{"--kafka", testCluster(t).addresses, "--secret-key-file", writeTempFile(t, pageSecretKey)}
 	}
@@ -55,6 +56,7 @@ func preparePageTest(t *testing.T) []string {
 	return nil
 }
 
+// pageSecretKey is for servers that share a store, which make no key of their own.
 const pageSecretKey = "b25seS1mb3ItdGVzdHMtb25seS1mb3ItdGVzdHMtMzI="
 
 func isPageOnKafka() bool { return os.Getenv(pageStoreVariable) == "kafka" }

@@ -11,7 +11,7 @@ const renewAfter = ticketLife / 12;
 /**
  * Returns the links to a topic's exports. A link cannot send the page's token, so with a token it has a ticket for its
  * path instead. load gets the tickets, and has to be called regularly to keep them fresh. select takes null for all
- * records, and undefined if the search has a mistake. setEmpty hides the links if the search has matched nothing.
+ * records, and undefined if the search has a mistake. setEmpty says whether the search has matched nothing.
  * @param {string} topic
  * @returns {{
  *   element: HTMLElement, select: (selection: Selection | null | undefined) => void, setEmpty: (isEmpty: boolean) => void,
@@ -27,12 +27,11 @@ export function exportLinks(topic) {
     { at: path`/topics/${topic}/export.${format}`, options, link: h("a", { download: `${topic}.${format}`, "data-export": id }, name) }));
   const [csv, ndjson, spreadsheet] = exports.map((e) => e.link);
   const what = h("span");
-  const element = h("p", { class: "muted small", hidden: true }, what, csv, ", ", ndjson, " or ", spreadsheet, ", which shortens long values and escapes formulas");
+  const element = h("p", { class: "muted small export-matches", hidden: true }, what, csv, ", ", ndjson, " or ", spreadsheet, ", which shortens long values and escapes formulas");
   /** @type {Map<string, string>} by path */
   const tickets = new Map();
   /** @type {Selection | null | undefined} */
   let selected = null;
-  let isEmpty = false;
   let renewAt = 0;
 
   function show() {
@@ -40,18 +39,18 @@ export function exportLinks(topic) {
     for (const { at, options, link } of exports) {
       setAttribute(link, "href", root + at + query({ ...selected, ...options, ticket: tickets.get(at) }).replace(/\?$/, ""));
     }
-    element.hidden = selected === undefined || isEmpty || (token() !== "" && exports.some((e) => !tickets.has(e.at)));
+    element.hidden = selected === undefined || (token() !== "" && exports.some((e) => !tickets.has(e.at)));
   }
 
   return {
     element,
     select(selection) {
-      [selected, isEmpty] = [selection, false];
+      selected = selection;
+      setAttribute(element, "data-empty", false);
       show();
     },
-    setEmpty(empty) {
-      isEmpty = empty;
-      show();
+    setEmpty(isEmpty) {
+      setAttribute(element, "data-empty", isEmpty);
     },
     async load(signal) {
       if (token() === "" || Date.now() < renewAt) {
