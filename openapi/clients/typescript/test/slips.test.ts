@@ -39,6 +39,8 @@ describe("options that would be ignored", () => {
     [/^send has no option idempotencyKey; .*: append, transaction$/, (log, name) => log.send(name, 1, slip({ idempotencyKey: "a" }))],
     [/tx.send has no option idempotencyKey/, (log, name) => log.transaction((tx) => tx.send(name, 1, slip({ idempotencyKey: "a" })))],
     [/append has no option idempotency_key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ idempotency_key: "a" }))],
+    [/append has no option Idempotency-Key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ "Idempotency-Key": "a" }))],
+    [/send has no option IdempotencyKey/, (log, name) => log.send(name, 1, slip({ IdempotencyKey: "a" }))],
     [/append takes an object .* \{ idempotencyKey: .* String/, (log, name) => log.append(name, 1, slip("a"))],
     [/append takes an object .* Map/, (log, name) => log.append(name, 1, slip(new Map([["idempotencyKey", "a"]])))],
     [/transaction takes an object .* String/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip("a"))],
@@ -264,6 +266,15 @@ describe("names, keys and numbers of another type", () => {
     await assert.rejects(log.listDeadLetters(name, "c", { key: slip({}) }), /key must be a string or undefined, not Object/);
   });
 
+  test("a record key that is NaN is refused in a URL too", async () => {
+    const [log, name, key] = [client(), await newTopic(), slip(Number.NaN)];
+
+    await assert.rejects(log.appendEach(name, [1], { idempotencyKeyFrom: "digest", key }), { name: "TypeError", message: /key is NaN/ });
+    await assert.rejects(all(log.readTopic(name, { key })), { name: "TypeError", message: /key is NaN/ });
+
+    assert.deepEqual(await values(name), []);
+  });
+
   test("headers that are no pairs, or are NaN, are refused", async () => {
     const [log, name] = [client(), await newTopic()];
 
@@ -339,6 +350,8 @@ describe("what a handler returns", () => {
   const failures = {
     "an error": () => new Error("declined"),
     "a list of promises, one of which fails": () => [Promise.resolve(), sleep(10).then(() => Promise.reject(new Error("declined")))],
+    // biome-ignore lint/suspicious/noThenProperty: it stands for a database library's query
+    "a list with a failing query that is no promise": () => [{ then: (_: unknown, reject: (error: Error) => void) => reject(new Error("declined")) }],
   };
   for (const kind of ["work", "transform"] as const) {
     for (const [what, handler] of Object.entries(failures)) {
