@@ -118,7 +118,7 @@ export function pastFailure(error) {
   if (!(error instanceof Problem)) {
     throw error;
   }
-  const what = pastSentences[error.code] ?? `the request was refused: ${error.message}`;
+  const what = pastSentences[error.code] ?? `the request failed: ${error.message}`;
   return failure(new Problem({ code: error.code, detail: `At ${clock(serverNow())}, ${what}` }));
 }
 
