@@ -32,7 +32,7 @@ const (
 type damageError struct {
 	cause error
 	slot  uint64 // a base backup at a later slot does not need the object
-	base  string // the name of the base backup that the damage makes unusable, if any
+	base  string // the name of the damaged object, if it is a base backup
 }
 
 func (e *damageError) Error() string {
@@ -129,8 +129,6 @@ func (m *maintenanceRunner) auditLog(ctx context.Context, base *baseBackup, slot
 	for n := last.Slot; ; n-- {
 		o, err := m.readLogObject(ctx, n, noSizeLimit)
 		switch err = treatMissingAsCorrupt(n, err); {
-		case errors.Is(err, ErrDamaged) && n == base.objectNumber:
-			return 0, &damageError{cause: err, slot: n, base: base.objectName()}
 		case errors.Is(err, ErrDamaged):
 			return 0, &damageError{cause: err, slot: n}
 		case err != nil:
@@ -191,7 +189,7 @@ func (m *maintenanceRunner) mend(ctx context.Context, damage *damageError) error
 	}
 	m.withLock(func() { m.damage = nil })
 
-	// Cleanup and point-in-time restores would otherwise choose the unusable backup, and fail.
+	// Point-in-time restores would otherwise choose the damaged backup, and fail.
 	if damage.base == "" {
 		return nil
 	}

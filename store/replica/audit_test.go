@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,8 +20,13 @@ func (w *world) zero(name string) { w.replace(name, make([]byte, len(w.content(n
 // wantRestored restores the bucket's latest state, and checks the topic's values.
 func (w *world) wantRestored(t *testing.T, want ...string) {
 	t.Helper()
+	w.wantRestoredAt(t, time.Time{}, want...)
+}
+
+func (w *world) wantRestoredAt(t *testing.T, at time.Time, want ...string) {
+	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	_, err := Restore(t.Context(), w, dir, time.Time{}, Options{Engine: bolt.Options{DiskReserve: -1}})
+	_, err := Restore(t.Context(), w, dir, at, Options{Engine: bolt.Options{DiskReserve: -1}})
 	check(t, err)
 	wantValues(t, openPlain(t, dir), want...)
 }
@@ -181,4 +187,51 @@ func TestAuditDownloadsOnlyRecentObjects(t *testing.T) {
 				logReads.Load(), baseReads.Load())
 		}
 	})
+}
+
+// A power cut damages everything that was written shortly before it, which can include a base and the log object in
+// its slot.
+func TestBaseFromJustBeforeAPowerCutBlocksNeitherCleanUpNorRestores(t *testing.T) {
+	t.Parallel()
+	harms := map[string]func(w *world, name string){
+		"zeros":   (*world).zero,
+		"missing": func(w *world, name string) { w.replace(name, nil) },
+	}
+	for name, harm := range harms {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T, w *world) {
+				const keep = time.Hour
+				n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase, o.Keep = 100*objectOverheadBytes, keep })
+				n.add("a")
+				time.Sleep(time.Minute)
+				beforeDamage := time.Now()
+
+				for len(w.names(basePrefix)) < 2 {
+					time.Sleep(time.Second)
+				}
+				unusable, _ := parseBaseBackupEntry(bucket.Entry{Name: w.names(basePrefix)[1]})
+				time.Sleep(12 * time.Second)
+
+				n.duringOutage(time.Minute, "b", func() {
+					w.zero(unusable.objectName())
+					for slot := unusable.objectNumber; slot <= n.server.ReplicaStatus().Slot; slot++ {
+						harm(w, logObjectName(slot))
+					}
+				})
+				time.Sleep(time.Minute)
+
+				w.wantRestoredAt(t, beforeDamage, "a")
+				w.wantRestored(t, "a", "b")
+				if problem := n.server.ReplicaStatus().BaseError; problem != "" {
+					t.Errorf("the mended bucket is reported as %q, want no problem", problem)
+				}
+
+				time.Sleep(2 * keep)
+				if slices.Contains(w.names(basePrefix), unusable.objectName()) {
+					t.Error("the unusable base has outlasted the history, want it deleted")
+				}
+			})
+		})
+	}
 }

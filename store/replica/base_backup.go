@@ -71,18 +71,29 @@ func (c *bucketClient) listBaseBackups(ctx context.Context) (all []baseBackup, e
 var errNoBase = fmt.Errorf("%w: the bucket has no base (full copy) to start from", ErrDamaged)
 
 // findNewestBackupAsOf returns the index of the newest base backup taken at or before the given time, or -1. It
-// reads each backup's time from the log object with the same number. If that object is gone, the backup counts
-// as old enough, because the log is deleted oldest first.
+// reads each backup's time from the log object with the same number. A backup is unusable without that object, and is
+// never chosen.
 func (c *bucketClient) findNewestBackupAsOf(ctx context.Context, all []baseBackup, at time.Time) (int, error) {
 	var failure error
 	n := sort.Search(len(all), func(i int) bool {
-		o, err := c.readLogObject(ctx, all[i].objectNumber, noSizeLimit)
-		if err != nil && !errors.Is(err, bucket.ErrMissing) {
-			failure = err
+		// An unusable backup counts as having the time of the next usable one, which keeps the list sorted.
+		for _, b := range all[i:] {
+			o, err := c.readLogObject(ctx, b.objectNumber, noSizeLimit)
+			if err == nil {
+				return o.time().After(at)
+			}
+			if !isMissingOrDamaged(err) {
+				failure = err
+				break
+			}
 		}
-		return err == nil && o.time().After(at)
+		return true
 	})
 	return n - 1, failure
+}
+
+func isMissingOrDamaged(err error) bool {
+	return errors.Is(err, bucket.ErrMissing) || errors.Is(err, ErrDamaged)
 }
 
 // uploadBaseBackup makes one attempt to upload a full backup of the store that was taken at the given position

@@ -66,9 +66,9 @@ func (m *maintenanceRunner) deleteExpiredObjects(ctx context.Context) (int, erro
 
 	keep = max(keep, 0)
 	oldest, err := m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
-	// Skip base backups that are unusable because the log that follows them has been deleted. A former primary
-	// can leave such a backup by finishing a slow upload late.
-	for errors.Is(err, bucket.ErrMissing) && keep < len(all)-1 {
+	// Skip base backups that are unusable without their log object. A former primary can leave such a backup by
+	// finishing a slow upload late, and so can a power cut of the object store.
+	for isMissingOrDamaged(err) && keep < len(all)-1 {
 		keep++
 		oldest, err = m.readLogObject(ctx, all[keep].objectNumber, noSizeLimit)
 	}
@@ -131,7 +131,7 @@ func (m *maintenanceRunner) deleteUnlessFailoverMarker(ctx context.Context, e bu
 	// only small objects need to be read and checked before deletion.
 	if e.Size <= maxEmptyObjectBytes {
 		switch o, err := m.readLogObject(ctx, objectNumber, noSizeLimit); {
-		case errors.Is(err, bucket.ErrMissing), errors.Is(err, ErrDamaged), err == nil && o.Kind == kindFence:
+		case isMissingOrDamaged(err), err == nil && o.Kind == kindFence:
 			return nil
 		case err != nil:
 			return err
