@@ -86,7 +86,14 @@ func (s *appendSlot) leave(a *keyedAppend) (wasShared bool) {
 	if wasShared {
 		g.cancel()
 	}
-	s.endTurn(g)
+
+	if len(s.waiting) == 0 {
+		s.endTurn(g)
+	} else {
+		// Until the goroutine starts, this caller's next append can still join. Otherwise two callers would take turns,
+		// and never share a request.
+		go s.lockAndEndTurn(g)
+	}
 	return wasShared
 }
 
@@ -104,11 +111,13 @@ func (s *appendSlot) limitTurn() {
 	}
 
 	g := s.holder
-	s.timer = time.AfterFunc(time.Until(g.holdUntil), func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.endTurn(g)
-	})
+	s.timer = time.AfterFunc(time.Until(g.holdUntil), func() { s.lockAndEndTurn(g) })
+}
+
+func (s *appendSlot) lockAndEndTurn(g *appendGroup) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.endTurn(g)
 }
 
 // endTurn passes the slot on to the waiting appends, if g still holds it.

@@ -52,7 +52,7 @@ func BenchmarkSendClientAlone(b *testing.B) {
 
 // BenchmarkAppend measures callers that each wait for an append with an idempotency key.
 func BenchmarkAppend(b *testing.B) {
-	for _, callers := range []int{1, 64} {
+	for _, callers := range []int{1, 2, 64} {
 		b.Run(fmt.Sprintf("callers=%d", callers), func(b *testing.B) {
 			p, err := producer.New(served.Topics(b, 1, "t"))
 			noError(b, err)
