@@ -113,7 +113,9 @@ func TestKeyedItemsCountAsTheyDoAlone(t *testing.T) {
 	start := time.Now()
 	l := newAuthEnvWithStore(t, memory.Open(memory.Options{}), access.Options{Now: func() time.Time { return start }})
 	l.doJSON("PUT", "/topics/t", `{"partitions":1}`, l.root).wantStatus(201)
-	grant := access.Grant{Name: "slow", Scopes: []string{"produce"}, TopicPrefixes: []string{"t"}, Quota: access.Quota{Requests: 3}}
+	grant := access.Grant{
+		Name: "slow", Scopes: []string{"produce"}, TopicPrefixes: []string{"t"}, Quota: access.Quota{Requests: 3},
+	}
 
 	items := []string{keyedItem("secret", "a", "1")}
 	for i := range 4 {
