@@ -43,19 +43,19 @@ func trackRepeatedFlags(k *kong.Kong) error {
 
 // rejectRepeatedFlags returns an error if a flag is given several times with different values.
 //
-// It makes an exception for serve, whose flags are layers of configuration: a script that starts the server may
-// append flags to override its own, just as any flag overrides the environment.
+// The exception is the --listen of serve, which a script that starts the server may append to override its own. Unlike
+// a wrong --data or --access-file, a wrong address is noticed at once.
 func rejectRepeatedFlags(command *kong.Context) error {
-	if command.Selected().Name == "serve" {
-		return nil
-	}
-
 	times := map[*kong.Flag]int{}
 	for _, p := range command.Path {
 		times[p.Flag]++
 	}
 
 	for _, f := range command.Flags() {
+		if f.Name == "listen" && command.Selected().Name == "serve" {
+			continue
+		}
+
 		tracker, ok := f.Mapper.(*repeatedFlagTracker)
 		if ok && times[f] > 1 && len(slices.Compact(tracker.values[:times[f]])) > 1 {
 			return fmt.Errorf("--%s is given with different values, but takes only one; "+

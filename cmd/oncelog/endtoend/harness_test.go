@@ -117,8 +117,14 @@ func (g *serverProcess) start() {
 // launch starts the process and waits until it listens.
 func (g *serverProcess) launch() {
 	g.tb.Helper()
-	args := append([]string{"serve", "--data", g.data, "--listen", g.listen, "--disk-reserve", "0"}, g.flags...)
-	g.cmd = exec.Command(cmp.Or(g.program, "oncelog"), args...)
+	args := []string{"serve", "--listen", g.listen}
+	for flag, value := range map[string]string{"--data": g.data, "--disk-reserve": "0"} {
+		if !slices.Contains(g.flags, flag) {
+			args = append(args, flag, value)
+		}
+	}
+
+	g.cmd = exec.Command(cmp.Or(g.program, "oncelog"), append(args, g.flags...)...)
 	g.cmd.Dir = g.dir
 	g.cmd.Env = append(g.cmd.Environ(), g.serverEnv...)
 	g.logs = &serverLog{listening: make(chan string, 1)}
