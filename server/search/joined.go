@@ -4,13 +4,14 @@ import "bytes"
 
 // Joined reports whether punctuation joins the match to a neighbouring word, so that the two form another name or
 // address. anna@example.org is joined in mary.anna@example.org and in anna@example.org.uk, but not at the end of a
-// sentence. A dot after any text other than an email address does not join, so Anna stands alone in Anna.pdf.
+// sentence. A dot after the match joins only within an email address, so anna is joined in anna.berg@example.org, but
+// stands alone in anna.pdf.
 //
 // plusIsSpace says that the data is a URL-encoded form, in which a plus sign separates words.
 func (m Match) Joined(plusIsSpace bool) bool {
 	if len(m.After) > 0 {
 		next, n := decodeFirstRune(m.After)
-		joins := isConnector(next) && (next != '.' || m.isEmailAddress())
+		joins := isConnector(next) && (next != '.' || m.isEmailAddress() || startsWithEmailAddress(m.After[n:], plusIsSpace))
 		if next == '_' || joins && startsWithWordChar(m.After[n:]) {
 			return true
 		}
@@ -39,3 +40,21 @@ func (m Match) continuesEmailAddress(previous rune, plusIsSpace bool) bool {
 }
 
 func (m Match) isEmailAddress() bool { return bytes.IndexByte(m.Found, '@') >= 0 }
+
+// startsWithEmailAddress reports whether data begins with the part of an email address before its @, and that sign.
+func startsWithEmailAddress(data []byte, plusIsSpace bool) bool {
+	const maxLocalPart = 64 // the limit of RFC 5321
+	for seen := 0; len(data) > 0 && seen <= maxLocalPart; seen++ {
+		r, n := decodeFirstRune(data)
+		if r == '@' || r == deeplyEscaped { // the search yields the match again with more escapes decoded
+			return true
+		}
+
+		isAllowedSign := isConnector(r) || r == '_' || r == '\'' || r == '+' && !plusIsSpace
+		if classifyRune(r) == classSeparator && !isAllowedSign {
+			return false
+		}
+		data = data[n:]
+	}
+	return false
+}

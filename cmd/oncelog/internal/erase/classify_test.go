@@ -27,7 +27,17 @@ func TestMatchInsideALongerNameIsSkipped(t *testing.T) {
 			hers:   []string{"/customers/cus_17/", "customer:cus_17", "ask+cus_17"},
 			others: []string{"cus_17_2", "cus_17-b", "test_cus_17"},
 		},
-		"Anna": {hers: []string{"Anna's", "Ben - Anna.", "Anna.pdf"}, others: []string{"mary.anna", "Anna-Lena", "Anna\u2011Lena"}},
+		"Anna": {
+			hers: []string{
+				"Anna's", "Ben - Anna.", "Anna.pdf", "anna@example.org", "Anna.pdf from ben@example.org",
+				"file=Anna.pdf&to=ben%40example.org", "Anna.@ben", "file=Anna.pdf+from+ben%40example.org",
+				"Anna.pdf%2520x", `"Anna.pdf&amp;x"`,
+			},
+			others: []string{
+				"mary.anna", "Anna-Lena", "Anna\u2011Lena", "anna.berg@example.org", "anna.m.groß-berg+news@example.org",
+				"anna.o'neil@example.org", "anna.berg%40example.org", "anna.berg%2540example.org", `"anna.berg\u0040example.org"`,
+			},
+		},
 	} {
 		want := func(ruling Ruling, s Search, values []string) {
 			t.Helper()
