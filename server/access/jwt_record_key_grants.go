@@ -9,8 +9,8 @@ import (
 	"github.com/oncelog/oncelog/server/internal/jwt"
 )
 
-// keepRecordKeyRules keeps a new grant from lifting the [JWT.RecordKey] of another, in the two ways that
-// [Caller.MayUseRecordKeys] cannot prevent: by outlasting it, and by turning its subjects into a service.
+// keepRecordKeyRules keeps a new grant from lifting the [JWT.RecordKey] of another, either by outlasting
+// it, or by turning its subjects into a service.
 func (g *Grant) keepRecordKeyRules(grants []Grant, now time.Time) error {
 	if !g.letsJWTsProduce() {
 		return nil
@@ -25,11 +25,11 @@ func (g *Grant) keepRecordKeyRules(grants []Grant, now time.Time) error {
 
 		switch {
 		case g.turnsSubjectsIntoService(other):
-			return fmt.Errorf("this grant would let the subjects of the grant %s write under any key, despite its "+
+			return fmt.Errorf("this grant would turn all subjects of the grant %s into one service, despite its "+
 				"--record-key; leave out --name, or add a --require that only your service meets", other.ID)
 		case other.turnsSubjectsIntoService(g):
-			return fmt.Errorf("the grant %s lets the same JWTs write under any key, so --record-key would have no "+
-				"effect; first replace it with a grant that has a --require that only your service meets", other.ID)
+			return fmt.Errorf("the grant %s treats the same JWTs as one service, and --record-key is for "+
+				"subjects; first replace it with a grant that has a --require that only your service meets", other.ID)
 		case other.JWT.RecordKey != "" && other.coversAllTopicsOf(g):
 			templates = append(templates, other.JWT.RecordKey)
 		}
@@ -52,15 +52,19 @@ func (g *Grant) letsJWTsProduce() bool {
 // write to one of the topics for which that prescribes a record key. Other signing keys do not set a service apart,
 // because they may be the subjects' next ones.
 func (g *Grant) turnsSubjectsIntoService(strict *Grant) bool {
-	isFurtherCondition := func(c string) bool { return c != "sub=*" && !slices.Contains(strict.JWT.Require, c) }
-	acceptsSubjects := g.JWT.Audience == strict.JWT.Audience && !slices.ContainsFunc(g.JWT.Require, isFurtherCondition)
-	if g.isForSubjects() || strict.JWT.RecordKey == "" || !acceptsSubjects {
+	if g.isForSubjects() || strict.JWT.RecordKey == "" || !g.acceptsAllSubjectsOf(strict) {
 		return false
 	}
 
 	return slices.ContainsFunc(g.prefixesOrAll(), func(a string) bool {
 		return slices.ContainsFunc(strict.prefixesOrAll(), func(b string) bool { return jwt.MayShareTopics(a, b) })
 	})
+}
+
+// acceptsAllSubjectsOf reports whether g asks for no claim that other, a grant of the same issuer, does not.
+func (g *Grant) acceptsAllSubjectsOf(other *Grant) bool {
+	isFurtherCondition := func(c string) bool { return c != "sub=*" && !slices.Contains(other.JWT.Require, c) }
+	return g.JWT.Audience == other.JWT.Audience && !slices.ContainsFunc(g.JWT.Require, isFurtherCondition)
 }
 
 func (g *Grant) coversAllTopicsOf(other *Grant) bool {

@@ -181,6 +181,29 @@ func TestServiceMustNotAcceptTheSubjectsOfARecordKey(t *testing.T) {
 	}
 }
 
+// An earlier release, or an editor, can write the pair of grants that AllowJWTs refuses.
+func TestRecordKeyBindsAServiceThatAcceptsAllSubjects(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.allowJWTs(withRecordKey("user:{sub}", shopGrant("produce", "inbox.")))
+	for _, condition := range []string{"role=everybody", "role=import"} {
+		service := withName("service", shopGrant("produce"))
+		service.JWT.Require = []string{condition}
+		e.allowJWTs(service)
+	}
+	e.editGrantsFile(`"role=everybody"`, `"sub=*"`)
+
+	anna := e.authenticate(bearer(shopToken("anna")))
+	if anna.Name != "service" {
+		t.Errorf("the caller is %q, want it to stay the service, which has its producers and keys", anna.Name)
+	}
+	wantKeys(t, anna, "inbox.a", "user:anna")
+	wantKeys(t, anna, "other", sampleKeys)
+
+	importer := shopKey.Sign(jwttest.Claims("shop", "job").With(jwttest.Fields{"role": "import"}))
+	wantKeys(t, e.authenticate(bearer(importer)), "inbox.a", sampleKeys)
+}
+
 func TestRecordKeyBindsWhileFetchedKeysAreOutOfDate(t *testing.T) {
 	t.Parallel()
 	provider, e := jwttest.StartProvider(t, jwttest.NewKey("old")), newEnv(t)
