@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,9 +32,10 @@ func startForward(t *testing.T, g *serverProcess, target string, flags ...string
 
 	ctx, stop := context.WithCancel(context.Background())
 	exited := make(chan int, 1)
-	args := append([]string{
-		"forward", "t", target, "--url", g.url, "--consumer", "c", "--secret-file", writeTempFile(t, commandSecret),
-	}, flags...)
+	args := append([]string{"forward", "t", target, "--url", g.url, "--secret-file", writeTempFile(t, commandSecret)}, flags...)
+	if !slices.Contains(flags, "--consumer") {
+		args = append(args, "--consumer", "c")
+	}
 	go func() { exited <- runCommand(ctx, args, nil, out, out) }()
 	t.Cleanup(func() {
 		defer out.Close()

@@ -58,7 +58,7 @@ func TestResendingTheRecordsThatARepairHasLost(t *testing.T) {
 	g.oncelog("topic", "create", "logs")
 
 	// Each run of the import stores one batch. The lost one has a line that also occurs in an intact batch.
-	const first, lost, last = "twice\n", "lost-line\ntwice\n", `{"with": "spaces"}` + "\n"
+	const first, lost, last = "twice\n", "lost-line\ntwice\n", "  with spaces\n"
 	g.mustRunWithInput(first, "produce", "logs", "--name", "app-log")
 	g.mustRunWithInput(first+lost, "produce", "logs", "--name", "app-log")
 	sendEverything := func(to *serverProcess) {

@@ -48,6 +48,8 @@ for (const option of Object.values(optionsByMethod).flatMap((options) => [...opt
     for (const spelling of sameMeaning.flatMap(spellingsOf))
         meanings.set(spelling, sameMeaning);
 }
+for (const spelling of ["Idempotency-Key", "IdempotencyKey"])
+    meanings.set(spelling, ["idempotencyKey"]); // as in HTTP and in Go
 /** Returns a name in camel case, lower case, snake case and kebab case. */
 function spellingsOf(name) {
     const snakeCase = name.replace(/[A-Z]/g, "_$&").toLowerCase();

@@ -5,6 +5,8 @@ import { kindOf, warnOnce } from "./slips.js";
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */
 const maxCheckedItems = 100;
 const firstItems = (value) => (Array.isArray(value) ? value.slice(0, maxCheckedItems) : [value]);
+/** Tells whether `await` would wait for a value. The queries of Prisma and Knex are no promises, and run only when they are awaited. */
+const isPromiseLike = (value) => typeof value?.then === "function";
 /**
  * Throws an error that a function has returned. If it has returned a list of promises, this returns one promise for all of them, which
  * the caller must await. `subject` names the function.
@@ -15,7 +17,7 @@ export function checkReturned(returned, subject) {
     refuseReturnedGenerator(returned, subject);
     if (returned instanceof Error || kindOf(returned) === "Error")
         throw returned;
-    const hasPromises = Array.isArray(returned) && firstItems(returned).some((item) => kindOf(item) === "Promise");
+    const hasPromises = Array.isArray(returned) && firstItems(returned).some(isPromiseLike);
     return hasPromises ? Promise.all(returned) : undefined;
 }
 /** Warns if a transform's handler that takes no transaction has returned something that looks like a result. */

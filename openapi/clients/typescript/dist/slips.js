@@ -35,8 +35,10 @@ export function numberOption(option, given, fallback) {
     warnOnce(`${option} is ${given}, so the client uses ${fallback}; pass a number`);
     return fallback;
 }
-/** Refuses a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+/** Refuses a value that a URL turns into another text, such as "null", "NaN", "1,2,3" or "[object Object]". */
 export function refuseNonText(option, given) {
+    if (Number.isNaN(given))
+        throw invalid(`the option ${option} is NaN; pass a string or undefined`);
     const hasNoText = given === null || given?.toString === Uint8Array.prototype.toString || given?.toString === Object.prototype.toString;
     if (!hasNoText || Array.isArray(given))
         return;

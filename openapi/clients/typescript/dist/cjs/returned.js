@@ -9,6 +9,8 @@ const slips_js_1 = require("./slips.js");
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */
 const maxCheckedItems = 100;
 const firstItems = (value) => (Array.isArray(value) ? value.slice(0, maxCheckedItems) : [value]);
+/** Tells whether `await` would wait for a value. The queries of Prisma and Knex are no promises, and run only when they are awaited. */
+const isPromiseLike = (value) => typeof value?.then === "function";
 /**
  * Throws an error that a function has returned. If it has returned a list of promises, this returns one promise for all of them, which
  * the caller must await. `subject` names the function.
@@ -19,7 +21,7 @@ function checkReturned(returned, subject) {
     (0, generators_js_1.refuseReturnedGenerator)(returned, subject);
     if (returned instanceof Error || (0, slips_js_1.kindOf)(returned) === "Error")
         throw returned;
-    const hasPromises = Array.isArray(returned) && firstItems(returned).some((item) => (0, slips_js_1.kindOf)(item) === "Promise");
+    const hasPromises = Array.isArray(returned) && firstItems(returned).some(isPromiseLike);
     return hasPromises ? Promise.all(returned) : undefined;
 }
 /** Warns if a transform's handler that takes no transaction has returned something that looks like a result. */

@@ -12,7 +12,7 @@ export declare function warnOnce(message: string): void;
 export declare function nameOf(kind: string, name: unknown): string;
 /** Returns an option as a number, or `fallback` if it is missing or is not a number. With NaN, a worker could wait forever. */
 export declare function numberOption(option: string, given: unknown, fallback: number): number;
-/** Refuses a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+/** Refuses a value that a URL turns into another text, such as "null", "NaN", "1,2,3" or "[object Object]". */
 export declare function refuseNonText(option: string, given: unknown): void;
 /** Returns the built-in class of a value, such as "Map". Unlike instanceof, it also works for values from Jest's other realm. */
 export declare const kindOf: (value: unknown) => string;

@@ -42,8 +42,10 @@ function numberOption(option, given, fallback) {
     warnOnce(`${option} is ${given}, so the client uses ${fallback}; pass a number`);
     return fallback;
 }
-/** Refuses a value that a URL turns into another text, such as "null", "1,2,3" or "[object Object]". */
+/** Refuses a value that a URL turns into another text, such as "null", "NaN", "1,2,3" or "[object Object]". */
 function refuseNonText(option, given) {
+    if (Number.isNaN(given))
+        throw (0, errors_js_1.invalid)(`the option ${option} is NaN; pass a string or undefined`);
     const hasNoText = given === null || given?.toString === Uint8Array.prototype.toString || given?.toString === Object.prototype.toString;
     if (!hasNoText || Array.isArray(given))
         return;

@@ -73,7 +73,7 @@ export interface Job extends ClientParts {
     onGateway?: boolean;
     /**
      * The server accepts `within` in commits. That is the cursor of the worker's reads, with which the server notices that a
-     * rollback has lost those records. Gateways do not offer it.
+     * rollback has lost those records. A gateway of 0.25 does not offer it.
      */
     commitsWithin?: boolean;
     /**
