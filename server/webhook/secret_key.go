@@ -79,7 +79,7 @@ func newKey(material []byte, fallbacks [][]byte) (*Key, error) {
 // ReadKey loads a Key from a file. The key is the same however the file was saved: with any line endings, in
 // UTF-16, with comment lines, or as a line of a .env file.
 func ReadKey(file string) (*Key, error) {
-	exact, err := os.ReadFile(file)
+	exact, err := textfile.ReadRaw(file)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,7 +18,7 @@ func readLines(std *Stdio, flag, file string) (lines []string, err error) {
 	case "":
 		return nil, nil
 	case "-":
-		if text, err = io.ReadAll(host.RefuseCutLines(std.In)); err == nil {
+		if text, err = textfile.ReadAll(host.RefuseCutLines(std.In)); err == nil {
 			text, err = textfile.Clean(text)
 		}
 	default:
