@@ -24,13 +24,11 @@ func (r *Reader) Skip(n int) error {
 // skipWithinRun moves past at least one and at most n records, and returns how many. It stops where the formats of the
 // keys and values change.
 func (d *decoder) skipWithinRun(n int) (int, error) {
-	if err := d.decodeKeyValueFormats(); err != nil {
+	count, err := d.skipFormats(n)
+	if err != nil {
 		return 0, err
 	}
-	further := min(uint64(n-1), d.runRemaining)
-	d.runRemaining -= further
 
-	count := 1 + int(further)
 	end := endOfRecords(d.records, count)
 	if end > len(d.records) {
 		return 0, newMalformedError("it ends early")
@@ -38,6 +36,17 @@ func (d *decoder) skipWithinRun(n int) (int, error) {
 
 	d.records = d.records[end:]
 	return count, nil
+}
+
+// skipFormats is like skipWithinRun, but moves only past the formats of the records, which it leaves in d.form.
+func (d *decoder) skipFormats(n int) (int, error) {
+	if err := d.decodeKeyValueFormats(); err != nil {
+		return 0, err
+	}
+
+	further := min(uint64(n-1), d.runRemaining)
+	d.runRemaining -= further
+	return 1 + int(further), nil
 }
 
 // endOfRecords returns the index after the first n records of data. It is above len(data) if they are incomplete.

@@ -211,27 +211,23 @@ func (h Holes) splitAroundErasedRecords(dst []Part, p Part, wanted Span) ([]Part
 		return nil, err
 	}
 
-	var (
-		records batch.Reader
-		record  batch.Record
-		builder batch.Builder
-	)
+	var records batch.Reader
 	if err := records.ResetVerified(p.Bytes); err != nil {
 		return nil, err
 	}
 
 	offset := p.From
 	for kept := range h.unerasedRanges(wanted) {
-		builder.Reset()
-		for ; offset < kept.To; offset++ {
-			if _, err := records.Next(&record); err != nil {
-				return nil, err
-			}
-			if offset >= kept.From {
-				builder.Add(&record)
-			}
+		if err := records.Skip(int(kept.From - offset)); err != nil {
+			return nil, err
 		}
-		dst = append(dst, Part{kept, builder.Encode().Bytes})
+		encoded, err := records.Extract(int(kept.To - kept.From))
+		if err != nil {
+			return nil, err
+		}
+
+		dst = append(dst, Part{kept, encoded})
+		offset = kept.To
 	}
 	return dst, nil
 }

@@ -1,0 +1,28 @@
+package records
+
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/store/batch"
+)
+
+// Decoding or encoding a record with headers allocates, so the allocations count the records that a cut handles.
+func TestCutDoesNotDecodeRecords(t *testing.T) {
+	const count = 10_000
+	var b batch.Builder
+	for range count {
+		b.Add(&batch.Record{Value: []byte("value"), Headers: []batch.Header{{Name: "type", Value: "order"}}})
+	}
+	whole, holes := []Part{{Span{0, count}, b.Encode().Bytes}}, Holes{}.With(Span{5000, 5001})
+
+	var parts []Part
+	allocations := testing.AllocsPerRun(1, func() {
+		var err error
+		parts, err = holes.Cut(whole)
+		mustSucceed(t, err)
+	})
+
+	if Count(parts) != count-1 || allocations > 20 {
+		t.Errorf("got %d records with %v allocations, want %d with at most 20", Count(parts), allocations, count-1)
+	}
+}
