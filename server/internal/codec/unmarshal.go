@@ -6,13 +6,16 @@ import (
 	"io"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/problem"
+	"github.com/oncelog/oncelog/store"
 )
 
 // Unmarshal parses a JSON object into dst, which must point to a struct. It rejects unknown fields, and
@@ -97,6 +100,9 @@ func newJSONError(prefix string, err error) *problem.Error {
 	detail := err.Error()
 	if e, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		pointer, detail = e.JSONPointer, "is not valid JSON: "+describeJSONError(e.Err)
+		if value, isTooDeep := findTooDeepValue(pointer); isTooDeep {
+			return problem.Malformed(prefix+value, mustNotBeTooDeep)
+		}
 	}
 
 	if e, ok := errors.AsType[*json.SemanticError](err); ok {
@@ -126,6 +132,18 @@ func newJSONError(prefix string, err error) *problem.Error {
 	}
 
 	return problem.Malformed(prefix+strings.ToValidUTF8(string(pointer), "\ufffd"), detail)
+}
+
+var mustNotBeTooDeep = "must not be nested more than " + strconv.Itoa(store.MaxDepth) + " levels deep"
+
+// valuePointerPattern matches the pointer of a record's value in a record, a batch or a transaction.
+var valuePointerPattern = regexp.MustCompile(`^(/appends/\d+)?(/records/\d+)?/value\b`)
+
+// findTooDeepValue reports whether the position of a syntax error is nested too deeply. Such a pointer would hide the
+// cause behind thousands of steps, so it also returns that of the record's value, or "" for the whole text.
+func findTooDeepValue(at jsontext.Pointer) (value string, isTooDeep bool) {
+	value = valuePointerPattern.FindString(string(at))
+	return value, strings.Count(string(at[len(value):]), "/") > store.MaxDepth
 }
 
 // jsonFieldNames returns the JSON names of a struct's fields.
