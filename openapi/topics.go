@@ -114,6 +114,9 @@ type Topic struct {
 	ExpiresAt string `json:"expiresAt,omitzero" format:"date-time"`
 	// Statistics summed over all partitions. Present only when listing topics with totals=true.
 	Totals *TopicTotals `json:"totals,omitzero"`
+	// Whether the topic has a source for webhooks. Present only when listing topics with totals=true and the admin
+	// scope.
+	HasSource *bool `json:"hasSource,omitzero"`
 }
 
 // TopicTotals holds statistics summed over all partitions of a topic.

@@ -150,7 +150,7 @@ func (tc *topicComparer) reportUncopiedWebhook(ctx context.Context, topic string
 		return true
 	}
 
-	sources, err := inventory.Sources(ctx, tc.copier.Source, topic)
+	sources, err := inventory.Sources(ctx, tc.copier.Source, openapi.Topic{Name: topic})
 	if errors.Is(err, producer.CodeForbidden) {
 		return false
 	} else if err != nil {
