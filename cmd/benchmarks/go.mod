@@ -16,6 +16,7 @@ require (
 	github.com/klauspost/compress v1.20.5 // indirect
 	github.com/pierrec/lz4/v4 v4.1.34 // indirect
 	github.com/twmb/franz-go/pkg/kmsg v1.15.3 // indirect
+	golang.org/x/text v0.44.0 // indirect
 )
 
 replace github.com/oncelog/oncelog => ../..

@@ -49,6 +49,24 @@ func (c kafkaClient) produceKeyed(ctx context.Context, key, value []byte, done f
 	c.Produce(ctx, &kgo.Record{Topic: topic, Key: key, Value: value}, func(_ *kgo.Record, err error) { done(err) })
 }
 
+// An appendingClient appends each record with its key as the idempotency key.
+type appendingClient struct{ oncelogClient }
+
+func connectAppending(ctx context.Context, address string, partitions int) (client, error) {
+	c, err := connectOncelog(ctx, address, partitions)
+	own, _ := c.(oncelogClient)
+	return appendingClient{own}, err
+}
+
+func (c appendingClient) produceKeyedSync(ctx context.Context, key, value []byte) error {
+	_, err := c.Append(ctx, producer.Record{Topic: topic, Key: key, Value: value}, string(key))
+	return err
+}
+
+func connectKafkaWithoutLinger(ctx context.Context, address string, partitions int) (client, error) {
+	return newKafkaClient(ctx, address, partitions, kgo.ProducerLinger(0))
+}
+
 // A distinctKeysClient gives each record of produceSync another key, which spreads the records over all partitions.
 type distinctKeysClient struct {
 	keyedClient
@@ -70,9 +88,14 @@ type keyedLoad struct {
 
 // runKeyedLoad is the main function of Go's load generator. partitions.go describes its input and output.
 func runKeyedLoad(ctx context.Context) error {
-	connect := map[string]func(context.Context, string, int) (client, error){
+	libraries := map[string]func(context.Context, string, int) (client, error){
 		"oncelog": connectOncelog, "kafka": connectKafka,
-	}[flag.Arg(0)]
+	}
+	if flag.Arg(4) == "append-64" {
+		libraries["oncelog"], libraries["kafka"] = connectAppending, connectKafkaWithoutLinger
+	}
+
+	connect := libraries[flag.Arg(0)]
 	partitions, err := strconv.Atoi(flag.Arg(3))
 	if err != nil || connect == nil {
 		return fmt.Errorf("the arguments are %q, but must be LIBRARY ADDRESS TOPIC PARTITIONS LOAD", flag.Args())
@@ -107,7 +130,7 @@ func (l *keyedLoad) takeTurn(ctx context.Context, seconds string) error {
 	start := time.Now()
 	end := start.Add(duration)
 	switch l.name {
-	case "waiting":
+	case "waiting", "append-64", "send-64":
 		latencies, err = l.sendAndWait(ctx, end)
 	case "paced-300":
 		latencies, err = l.sendPaced(ctx, 300, duration)

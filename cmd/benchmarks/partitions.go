@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -63,6 +64,8 @@ func keyedScenarios() (all []keyedScenario) {
 func (s keyedScenario) targets() []string {
 	hasPeer := s.setup == "local" && s.load != "reader" && s.load != "worker"
 	switch {
+	case slices.Contains(appendScenarios, s):
+		return []string{oncelogName, sendName, releaseName, kafkaSyncedName}
 	case !hasPeer || !slices.Contains([]int{1, 32, 256}, s.partitions):
 		return []string{oncelogName, releaseName}
 	case s.language == "go":
@@ -102,13 +105,19 @@ func (s *serverProcesses) startSetups() (addressesBySetup, error) {
 	return setups, startErr
 }
 
-// compareKeyedScenarios measures one scenario after the other, and prints a table of the results.
 func compareKeyedScenarios(ctx context.Context, wanted *regexp.Regexp, setups addressesBySetup) error {
+	return measureKeyedScenarios(ctx, keyedScenarios(), wanted, setups, releaseName, kafkaName, kafkaSyncedName)
+}
+
+// measureKeyedScenarios measures one scenario after the other, and prints a table with a column for each of others.
+func measureKeyedScenarios(
+	ctx context.Context, scenarios []keyedScenario, wanted *regexp.Regexp, setups addressesBySetup, others ...string,
+) error {
 	all, rows := results{}, []string{}
 	// A run that fails or is interrupted still prints what it has measured.
-	defer func() { all.printTable(rows, releaseName, kafkaName, kafkaSyncedName) }()
+	defer func() { all.printTable(rows, others...) }()
 
-	for _, s := range keyedScenarios() {
+	for _, s := range scenarios {
 		targets := slices.DeleteFunc(s.targets(), func(t string) bool { return !wanted.MatchString(s.String() + "/" + t) })
 		if len(targets) == 0 {
 			continue
@@ -135,8 +144,13 @@ func (s keyedScenario) measure(
 	defer func() { err = errors.Join(err, stopClientProcesses(generators)) }()
 
 	for _, target := range targets {
+		load := s.load
+		if target == sendName {
+			load = strings.Replace(load, "append", "send", 1)
+		}
+
 		g, err := loadGenerator.start(ctx, s.language, target,
-			addresses[target], "t"+rand.Text(), strconv.Itoa(s.partitions), s.load)
+			addresses[target], "t"+rand.Text(), strconv.Itoa(s.partitions), load)
 		if err != nil {
 			return err
 		}
@@ -169,7 +183,7 @@ func (s keyedScenario) warmUp(target string) time.Duration {
 	switch {
 	case !isKafka(target):
 		return *loadDuration * 2
-	case s.load == "waiting" && s.partitions == 1:
+	case s.load == "waiting" && s.partitions == 1, s.load == "append-64":
 		return *kafkaWarmUp
 	default:
 		return *kafkaWarmUp / 6

@@ -1,11 +1,13 @@
-"""Python's load generator for `.ci/peers partitions`. cmd/benchmarks/partitions.go describes how it is run."""
+"""Python's load generator for `.ci/peers`. cmd/benchmarks/partitions.go describes how it is run."""
 
 import asyncio
 import json
 import statistics
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from itertools import count
+from queue import SimpleQueue
 from time import perf_counter
 from uuid import uuid4
 
@@ -19,6 +21,7 @@ BULK_RECORDS = 10_000  # between two flushes
 STORED_RECORDS = 30_000  # for a reader or a worker
 
 library, address, topic, partitions, load = sys.argv[1:]
+is_append = load.startswith("append-")
 numbers, latencies, loop = count(), [], asyncio.new_event_loop()
 
 
@@ -34,7 +37,17 @@ class Oncelog:
 
     async def send_and_wait(self):
         key, value = next_record()
-        await self.async_log.send(topic, value, key=key)
+        if is_append:
+            await self.async_log.append(topic, value, key=key, idempotency_key=key)
+        else:
+            await self.async_log.send(topic, value, key=key)
+
+    def send_and_block(self):
+        key, value = next_record()
+        if is_append:
+            self.log.append(topic, value, key=key, idempotency_key=key)
+        else:
+            self.log.send(topic, value, key=key).result()
 
     def send_bulk(self, records):
         for _ in range(records):
@@ -50,7 +63,8 @@ class Kafka:
     def __init__(self):
         self.admin = AdminClient({"bootstrap.servers": address})
         self.admin.create_topics([NewTopic(topic, int(partitions))])[topic].result()
-        self.producer = Producer({"bootstrap.servers": address, "enable.idempotence": True})
+        linger = {"linger.ms": 0} if is_append else {}
+        self.producer = Producer({"bootstrap.servers": address, "enable.idempotence": True, **linger})
 
         self.closed = threading.Event()
         self.poller = threading.Thread(target=self.deliver_callbacks, daemon=True)
@@ -68,6 +82,12 @@ class Kafka:
 
         self.producer.produce(topic, json.dumps(value), key, on_delivery=on_delivery)
         if error := await result:
+            raise KafkaException(error)
+
+    def send_and_block(self):
+        (key, value), result = next_record(), SimpleQueue()
+        self.producer.produce(topic, json.dumps(value), key, on_delivery=lambda error, _: result.put(error))
+        if error := result.get():
             raise KafkaException(error)
 
     def send_bulk(self, records):
@@ -93,6 +113,17 @@ async def waiting(end):
             await send_timed(now)
 
     await asyncio.gather(*(call() for _ in range(CALLERS)))
+    return len(latencies)
+
+
+def waiting_in_threads(end, threads):
+    def call(_):
+        while (now := perf_counter()) < end:
+            client.send_and_block()
+            latencies.append(perf_counter() - now)
+
+    with ThreadPoolExecutor(threads) as pool:
+        list(pool.map(call, range(threads)))
     return len(latencies)
 
 
@@ -139,6 +170,10 @@ LOADS = {
     "reader": reader,
     "worker": worker,
 }
+for method in ("append", "send"):
+    LOADS[f"{method}-64"] = LOADS["waiting"]
+    LOADS[f"{method}-threads-1"] = lambda end: waiting_in_threads(end, 1)
+    LOADS[f"{method}-threads-16"] = lambda end: waiting_in_threads(end, 16)
 
 client = {"oncelog": Oncelog, "kafka": Kafka}[library]()
 if load in ("reader", "worker"):

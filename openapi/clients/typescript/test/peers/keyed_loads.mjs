@@ -1,17 +1,17 @@
-// TypeScript's load generator for `.ci/peers partitions`. cmd/benchmarks/partitions.go describes how it is run.
+// TypeScript's load generator for `.ci/peers`. cmd/benchmarks/partitions.go describes how it is run.
 import { randomUUID } from "node:crypto";
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const callers = 64;
 /** Between two flushes. */
 const bulkRecords = 10_000;
 /** For a reader or a worker. */
 const storedRecords = 30_000;
 
 const [library, address, topic, partitions, load] = process.argv.slice(2);
+const isAppend = load.startsWith("append-");
 const latencies = [];
 let sent = 0;
 
@@ -29,7 +29,7 @@ async function oncelog() {
 
   const send = () => {
     const { key, value } = nextRecord();
-    return log.send(topic, value, { key });
+    return isAppend ? log.append(topic, value, { key, idempotencyKey: key }) : log.send(topic, value, { key });
   };
   return { log, send, sendBulk: (records) => Promise.all(times(records, send)), close: () => log.deleteTopic(topic) };
 }
@@ -67,14 +67,20 @@ async function sendTimed(due) {
   latencies.push(performance.now() - due);
 }
 
+const waiting = (callers) => async (end) => {
+  await Promise.all(times(callers, async () => {
+    for (let now = performance.now(); now < end; now = performance.now()) await sendTimed(now);
+  }));
+  return latencies.length;
+};
+
 /** Each load runs until a time, and returns how many records it has handled. */
 const loads = {
-  async waiting(end) {
-    await Promise.all(times(callers, async () => {
-      for (let now = performance.now(); now < end; now = performance.now()) await sendTimed(now);
-    }));
-    return latencies.length;
-  },
+  waiting: waiting(64),
+  "append-64": waiting(64),
+  "send-64": waiting(64),
+  "append-1": waiting(1),
+  "send-1": waiting(1),
 
   async "paced-300"(end) {
     const sends = [];
