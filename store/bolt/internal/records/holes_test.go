@@ -6,7 +6,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 )
 
-// Decoding or encoding a record with headers allocates, so the allocations count the records that a cut handles.
+// Encoding the records one by one would grow a buffer many times, whereas copying them allocates once for each part.
 func TestCutDoesNotDecodeRecords(t *testing.T) {
 	const count = 10_000
 	var b batch.Builder
