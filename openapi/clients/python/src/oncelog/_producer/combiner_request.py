@@ -82,20 +82,20 @@ def results_of_failed_request(error: Error, batches: list[CombinedBatch]) -> lis
     by_partition = {f"{ack.get('topic')}/{ack.get('partition')}": ack for ack in acks}
 
     results: list[CombinedResult] = []
-    for combined, failure in zip(batches, _failures_of_batches(error, len(batches)), strict=True):
+    for combined, failure in zip(batches, failures_of_batches(error, len(batches)), strict=True):
         ack = by_partition.get(f"{combined.queue.topic!s}/{int(combined.queue.partition)}", {})
         results.append(ack if _acknowledges(ack, combined) else failure)
     return results
 
 
-def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
+def failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
     """Returns what a request's failure means for each batch. Each gets its own error, because retries modify it."""
     # "foreign-answer" is a response that is not in the server's format. With status 413, it normally means that a proxy
     # has refused the whole request. Here it proves nothing: the server can refuse one batch with 413 and store the
     # others, and a proxy may have replaced the body of that response.
     stored_nothing = error.outcome == "not-applied" and error.code != "foreign-answer"
     problem = {name: value for name, value in error.problem.items() if name != "acks"}
-    refused = _pointers(problem.pop("errors", None))
+    refused = refused_pointers(problem.pop("errors", None))
     # A retry cannot close a GAP in the sequence numbers, because no earlier batch of these queues is in flight.
     retryable, applies_to_all = error.retryable and error.code != GAP, _applies_to_all(error)
 
@@ -107,7 +107,7 @@ def _failures_of_batches(error: Error, count: int) -> list[CombinedFailure]:
     return failures
 
 
-def _pointers(errors: Any) -> set[str]:
+def refused_pointers(errors: Any) -> set[str]:
     """Returns the JSON pointers to the parts of the request that the server has refused, such as "/appends/3"."""
     if not isinstance(errors, list):
         return set()

@@ -1,0 +1,253 @@
+"""Lets concurrent appends share a request to `POST /appends`. What that request does not store is sent again alone.
+
+There is one slot. An append that finds it free goes at once, on its partition's own route. The others wait, and share
+the next request. A request holds the slot until its callers have woken up, so that their next appends go together
+again, but for `_MAX_HOLD` at most. A slow or stalled request therefore delays nobody else for longer.
+
+Background threads make the shared requests, so that a KeyboardInterrupt in one caller does not strand the others.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections import defaultdict, deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from ._producer.batches import CombinedFailure
+from ._producer.combiner_request import MAX_BATCHES, failures_of_batches, refused_pointers
+from ._producer.combiner_route import AppendsRoute
+from ._record import Ack, Outgoing, json_bytes
+from ._runtime.threads import ThreadPool
+from ._server import Error, Server, Stopped, path
+
+_MAX_HOLD = 0.005  # seconds
+_MAX_RECORD_BYTES = 16 << 10  # a larger record goes alone
+_FULL_REQUEST_BYTES = 128 << 10  # a request whose records have reached this size takes no more
+_MAX_REQUESTS = 64  # shared requests in flight
+
+_ITEM = b'{"topic":%b,"partition":%d,"idempotencyKey":%b,"records":[%b]}'
+
+
+@dataclass(slots=True, eq=False)
+class KeyedAppend:
+    """One call of `append`, with its idempotency key from `sendable_key`."""
+
+    record: Outgoing
+    partition: int
+    key: bytes
+    deadline: float
+    is_withdrawn: bool = False  # its caller has stopped waiting, so it is not sent any more
+    # When a request has carried the append, one of these is set.
+    ack: Ack | None = None
+    failure: CombinedFailure | None = None
+
+    def url(self) -> str:
+        return path("topics", self.record.topic, "partitions", self.partition, "batches")
+
+
+#: Called in a background thread with those appends of a request that were queued with this function.
+OnEnd = Callable[[list[KeyedAppend]], None]
+
+
+def ack_of(response: dict[str, Any]) -> Ack:
+    return Ack(response["partition"], response["baseOffset"], response["duplicate"])
+
+
+class SharedAppends:
+    """Sends the appends of one process. Without `may_share`, each caller makes its own request."""
+
+    def __init__(self, server: Server, may_share: bool) -> None:
+        self._server, self._may_share = server, may_share
+        self._lock = threading.RLock()
+        self._route = AppendsRoute(server, self._lock)
+        self._senders = ThreadPool("oncelog-appends", _MAX_REQUESTS)
+
+        self._holders: set[KeyedAppend] = set()  # the appends of the latest request whose callers have not woken up
+        self._slot_free_at = 0.0
+        self._slot_freed = threading.Condition(self._lock)
+
+        self._waiting: deque[tuple[KeyedAppend, OnEnd]] = deque()
+        self._has_sender = False  # a thread is about to take the waiting appends
+        self._blocked: dict[KeyedAppend, threading.Lock] = {}  # the locks on which the callers of `send` wait
+
+    def is_open(self) -> bool:
+        """Tells whether shared requests are known to reach a server that takes them."""
+        return self._server.takes_keyed_items and self._route.is_usable()
+
+    def accepts(self, append: KeyedAppend) -> bool:
+        """Tells whether an append is fit for a shared request. A malformed item would get the whole request refused."""
+        is_well_formed = type(append.partition) is int and append.partition >= 0 and bool(append.key)
+        return self._may_share and is_well_formed and len(append.record.json) <= _MAX_RECORD_BYTES
+
+    def send(self, append: KeyedAppend, stop: Stopped) -> Ack:
+        """Stores an append, with a shared request if the slot is taken."""
+        # A signal handler may have interrupted this thread while it held the lock, which the sender would need.
+        if not self.accepts(append) or self._lock._is_owned():  # type: ignore[attr-defined]
+            return self.send_alone(append, stop)
+
+        try:
+            if self._must_queue(append):
+                self._queue_and_wait(append)
+            return append.ack or self.send_alone(append, stop)
+        finally:
+            self.leave(append)
+
+    def send_alone(self, append: KeyedAppend, stop: Stopped) -> Ack:
+        """Sends an append on its partition's route, with retries. It continues from the append's `failure`, if any."""
+        earlier = append.failure.error if append.failure else None
+        # If that failure counts as the first attempt, the next one has to respect its Retry-After, and the deadline.
+        failed_attempts = [append.failure.error] if append.failure and append.failure.ends_attempt else []
+
+        def attempt() -> Ack:
+            if failed_attempts:
+                raise failed_attempts.pop()
+            return self._post_one(append)
+
+        ack: Ack = self._server.retry(attempt, append.deadline, stop, upload=True, earlier=earlier)
+        return ack
+
+    def queue(self, append: KeyedAppend, on_end: OnEnd) -> None:
+        """Adds an append to the next request. The caller must call `leave` when it has woken up, or stops waiting."""
+        with self._lock:
+            self._waiting.append((append, on_end))
+            if self._has_sender:
+                return
+            self._senders.submit(self._send_next)
+            self._has_sender = True  # only now, because Ctrl-C may interrupt `submit`
+
+        self._senders.run_if_threadless()
+
+    def leave(self, append: KeyedAppend) -> None:
+        """Withdraws an append that still waits. The last caller of the latest request frees the slot."""
+        append.is_withdrawn = True
+        with self._lock:
+            self._holders.discard(append)
+            if not self._holders:
+                self._slot_free_at = 0
+                self._slot_freed.notify()
+
+    def _must_queue(self, append: KeyedAppend) -> bool:
+        """Takes the slot if it is free. The route is probed only otherwise, so a lone caller never pays for that."""
+        with self._lock:
+            if self._waiting or time.monotonic() < self._slot_free_at:
+                return self._server.takes_keyed_items and self._route.check_usable()
+
+            self._hold_slot({append})
+            return False
+
+    def _hold_slot(self, holders: set[KeyedAppend]) -> None:
+        self._holders = holders
+        self._slot_free_at = time.monotonic() + _MAX_HOLD if holders else 0
+
+    def _queue_and_wait(self, append: KeyedAppend) -> None:
+        blocked = threading.Lock()
+        blocked.acquire()
+        try:
+            self._blocked[append] = blocked
+            self.queue(append, self._wake_threads)
+            blocked.acquire()
+        finally:
+            self._blocked.pop(append, None)
+
+    def _wake_threads(self, appends: list[KeyedAppend]) -> None:
+        for append in appends:
+            if blocked := self._blocked.get(append):
+                blocked.release()
+
+    def _send_next(self) -> None:
+        """Waits for the slot, makes one request, and tells the callers."""
+        with self._lock:
+            while (seconds := self._slot_free_at - time.monotonic()) > 0:
+                self._slot_freed.wait(seconds)
+
+            taken = self._take()
+            appends = [append for append, _ in taken if not append.is_withdrawn]
+            self._hold_slot(set(appends))
+            self._has_sender = bool(self._waiting)
+            if self._has_sender:
+                self._senders.submit(self._send_next)
+
+        self._attempt(appends)
+
+        by_callback: dict[OnEnd, list[KeyedAppend]] = defaultdict(list)
+        for append, on_end in taken:
+            by_callback[on_end].append(append)
+        for on_end, ended in by_callback.items():
+            on_end(ended)
+
+    def _take(self) -> list[tuple[KeyedAppend, OnEnd]]:
+        taken: list[tuple[KeyedAppend, OnEnd]] = []
+        size = 0
+        while self._waiting and len(taken) < MAX_BATCHES and size < _FULL_REQUEST_BYTES:
+            taken.append(self._waiting.popleft())
+            size += len(taken[-1][0].record.json)
+        return taken
+
+    def _attempt(self, appends: list[KeyedAppend]) -> None:
+        """Makes one request, and gives each append its `ack` or its `failure`."""
+        try:
+            if len(appends) == 1:
+                self._attempt_one(appends[0])
+            elif appends:
+                self._attempt_several(appends)
+        except Exception as cause:  # the callers must wake up; if the cause lasts, their own requests will raise it
+            for append in appends:
+                append.failure = CombinedFailure(Error("unreachable", repr(cause), "unknown"), ends_attempt=False)
+
+    def _attempt_one(self, append: KeyedAppend) -> None:
+        try:
+            append.ack = self._post_one(append)
+        except Error as error:
+            append.failure = CombinedFailure(error, ends_attempt=True)
+
+    def _post_one(self, append: KeyedAppend) -> Ack:
+        body = b'{"records":[%b]}' % append.record.json
+        return ack_of(self._server.queue_post(append.url(), "baseOffset", body, append.key, fenced=True)())
+
+    def _attempt_several(self, appends: list[KeyedAppend]) -> None:
+        body = b'{"appends":[%b]}' % b",".join(map(_encode_item, appends))
+        route_error = None
+        try:
+            response = self._server.queue_post("/appends", "appends", body, prefer=b"partial-acks", fenced=True)()
+            if not _acknowledge(appends, response["appends"]):
+                raise Error("foreign-answer", "the response does not match the request", "unknown", status=200)
+        except Error as error:
+            _note_failure(appends, error)
+            # The server's refusal of some items, such as a reused key, is no reason to stop sharing.
+            route_error = error if error.code in ("unreachable", "foreign-answer") else None
+
+        with self._lock:
+            self._route.note_result(route_error)
+
+
+def _encode_item(append: KeyedAppend) -> bytes:
+    record = append.record
+    return _ITEM % (json_bytes(str(record.topic)), append.partition, json_bytes(append.key.decode()), record.json)
+
+
+def _note_failure(appends: list[KeyedAppend], error: Error) -> None:
+    """Gives each append its share of a failed request. The server lists the items that it has refused or stored."""
+    for append, failure in zip(appends, failures_of_batches(error, len(appends)), strict=True):
+        append.failure = failure
+
+    refused = refused_pointers(error.problem.get("errors"))
+    others = [append for index, append in enumerate(appends) if f"/appends/{index}" not in refused]
+    _acknowledge(others, error.problem.get("acks"))
+
+
+def _acknowledge(appends: list[KeyedAppend], responses: Any) -> bool:
+    """Gives each append its acknowledgement, unless they do not all fit. Only their order says whose they are."""
+    if not isinstance(responses, list) or len(responses) != len(appends) or not all(map(_fits, responses, appends)):
+        return False
+
+    for append, response in zip(appends, responses, strict=True):
+        append.ack = ack_of(response)
+    return True
+
+
+def _fits(response: Any, append: KeyedAppend) -> bool:
+    is_ack = isinstance(response, dict) and "baseOffset" in response and "duplicate" in response
+    return is_ack and (response.get("topic"), response.get("partition")) == (append.record.topic, append.partition)
