@@ -120,7 +120,7 @@ const toBase64 = (bytes) => btoa(byteString(bytes));
 export function fromBase64(base64) {
     return fromByteString(atob(base64));
 }
-function fromByteString(text) {
+export function fromByteString(text) {
     const bytes = new Uint8Array(text.length);
     for (let i = 0; i < text.length; i++)
         bytes[i] = text.charCodeAt(i);

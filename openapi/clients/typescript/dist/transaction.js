@@ -1,18 +1,18 @@
-// Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
+// Writes that are safe to retry: `append`, `appendEach` and transactions. Each takes one request, which appends may share.
 //
-// Unlike `send`, they are not batched in the background. The server recognises their retries by idempotency keys. With
-// `appendEach`, it takes the keys from the values. For the other writes, the client makes up a random key if the program gives
-// none. The exception is an `append` without a key to a gateway, which is a server that stores its records in Kafka: that uses a
-// producer id from the `IdPool` if it can.
+// The server recognises their retries by idempotency keys. With `appendEach`, it takes the keys from the values. For the other
+// writes, the client makes up a random key if the program gives none. The exception is an `append` without a key to a gateway,
+// which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
 import { invalid } from "./errors.js";
 import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
-import { encode, partitionOf, route } from "./record.js";
+import { encode, fromByteString, partitionOf, route } from "./record.js";
 import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
+import { ackOf, SharedAppends } from "./shared_appends.js";
 import { nameOf, refuseNonText } from "./slips.js";
 /**
  * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
@@ -39,42 +39,54 @@ export async function collect(fill, subject, isStoredOnce) {
         open = false;
     }
 }
-/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
+/** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 export class Writer {
     #server;
     #topics;
     #idPool;
     #fence;
+    #shared;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
         this.#idPool = idPool;
         this.#fence = fence;
+        this.#shared = new SharedAppends(server);
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
         const key = await sendableKey(idempotencyKey);
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
-        const url = path("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
+        const turn = inKafka ? undefined : await this.#shared.join({ record, partition: chosen, key, fence });
+        if (turn?.ack)
+            return turn.ack;
         try {
+            const url = path("topics", record.topic, "partitions", chosen, "batches");
             // Only a gateway needs the id pool, because Kafka keeps each idempotency key in memory for days. A server with its own disk
             // needs just a few bytes to remember a random key.
-            let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
-            response ??= await this.#server.call("POST", url, {
+            const pooled = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
+            if (pooled)
+                return ackOf(pooled);
+            const request = {
                 member: "baseOffset",
                 deadline,
                 upload: true,
+                isLimited: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
                 idempotencyKey: headerValue(key),
-            });
-            return { partition: response.partition, offset: response.baseOffset, duplicate: response.duplicate };
+                mayBeStored: turn?.mayBeStored,
+            };
+            return ackOf(await this.#server.call("POST", url, request, turn?.firstAttempt));
         }
         catch (error) {
             this.#topics.noteFailedWrite(record.topic, chosen, error);
             throw error;
+        }
+        finally {
+            turn?.leave?.();
         }
     }
     async appendEach(topic, values, options) {
@@ -89,7 +101,8 @@ export class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(stringify).join()}]` };
+        const body = `[${[...values].map(stringify).join()}]`;
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${path("topics", topic, "records")}?${query}`;
@@ -124,7 +137,7 @@ export class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: headerValue(key), signal };
+        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: headerValue(key), signal };
         const sent = [...batches.values()];
         const pending = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await pending.catch((error) => {
@@ -147,6 +160,8 @@ const maxKeyBytes = 255;
 export async function sendableKey(key = randomName()) {
     if (typeof key !== "string")
         throw invalid(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
+    if (key.length <= maxKeyBytes && /^[ -~]*$/.test(key))
+        return fromByteString(key); // the usual case, and much faster
     const bytes = Uint8Array.from([...key].flatMap(utf8));
     if (bytes.length <= maxKeyBytes && !/\p{Surrogate}/u.test(key) && bytes.every((b) => b >= 0x20 && b !== 0x7f))
         return bytes;

@@ -53,6 +53,7 @@ export declare function byteString(bytes: Uint8Array): string;
 /** Returns a record key with one character for each byte, so that it is the same whether it was sent as text or as bytes. */
 export declare function keyByteString({ key, keyBase64 }: Schemas["StoredRecord"]): string | undefined;
 export declare function fromBase64(base64: string): Uint8Array;
+export declare function fromByteString(text: string): Uint8Array;
 /** Returns a record's partition: the given one, or that of its record key, or else one chosen by `otherwise`. */
 export declare function route({ partition, key }: Outgoing, partitions: number, otherwise: () => number): number;
 /** Returns the partition for a record key, as Kafka's Java client (murmur2) and oncelog's other clients do. */

@@ -7,6 +7,7 @@ exports.decodeCopy = decodeCopy;
 exports.byteString = byteString;
 exports.keyByteString = keyByteString;
 exports.fromBase64 = fromBase64;
+exports.fromByteString = fromByteString;
 exports.route = route;
 exports.partitionOf = partitionOf;
 // Records and their encoding.

@@ -37,6 +37,10 @@ export interface Request {
     body?: string | undefined;
     /** The body has records, so it may have to wait for room on the line. */
     upload?: boolean;
+    /** Nothing else limits how many such requests a program starts at once, so it may have to wait for others to end. */
+    isLimited?: boolean;
+    /** A shared request may already have stored the record, so a failure has the outcome "unknown". */
+    mayBeStored?: boolean | undefined;
     /** The value of the header Prefer. */
     prefer?: string;
     /** Sent as the header Producer-Bookmark. */
@@ -60,7 +64,8 @@ export interface Request {
 /** What has become of one request. */
 export type Attempt<T> = {
     answer: T;
-} | {
+} | FailedAttempt;
+export type FailedAttempt = {
     error: unknown;
     retryAfterMs: number;
 };
@@ -74,6 +79,10 @@ export declare class Server {
     get failing(): boolean;
     /** Tells whether the last acknowledgement has offered POST /appends. A program's own fetch may not expect that route. */
     get offersAppends(): boolean;
+    /** Tells whether that route takes idempotency keys, as the last acknowledgement of such a key has said. */
+    get takesKeyedItems(): boolean | undefined;
+    /** A program's fetch or token function may depend on who is calling, so each append then needs its own request. */
+    get dependsOnCaller(): boolean;
     /** Sends a request once. */
     attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>>;
     /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */

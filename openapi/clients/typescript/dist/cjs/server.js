@@ -16,6 +16,7 @@ const http1_js_1 = require("./transport/http1.js");
 const token_js_1 = require("./transport/token.js");
 const uplink_js_1 = require("./transport/uplink.js");
 const working_routes_js_1 = require("./transport/working_routes.js");
+const write_limit_js_1 = require("./transport/write_limit.js");
 function path(...parts) {
     const wrong = parts.find((part) => part === "" || part === "." || part === ".."); // the request would go to another path
     if (wrong !== undefined)
@@ -52,6 +53,7 @@ const rulesOutCopies = ({ code, retryable, status }) => code === gap || (!retrya
 /** Sends requests, with retries. */
 class Server {
     uplink;
+    #writeLimit;
     #giveUpAfter;
     #url;
     #headers = { "Content-Type": "application/json" };
@@ -61,6 +63,7 @@ class Server {
     /** The number of requests that have failed and are being retried. */
     #retrying = 0;
     #offersAppends = false;
+    #takesKeyedItems;
     /** A 421 has refused a connection. Requests close theirs until one gets through, or retries would keep it alive. */
     #isMisdirected = false;
     constructor(url, options) {
@@ -73,6 +76,7 @@ class Server {
         this.#options = (0, options_js_1.copyOptions)(options, ["fetch", "onRetry"]);
         this.#giveUpAfter = (0, slips_js_1.numberOption)("giveUpAfter", options.giveUpAfter ?? 120_000, Infinity);
         this.uplink = new uplink_js_1.Uplink(this.#giveUpAfter);
+        this.#writeLimit = new write_limit_js_1.WriteLimit(this.#giveUpAfter);
     }
     /** In the time of performance.now, which nobody can set. */
     deadline() {
@@ -84,6 +88,14 @@ class Server {
     /** Tells whether the last acknowledgement has offered POST /appends. A program's own fetch may not expect that route. */
     get offersAppends() {
         return this.#offersAppends && !this.#options.fetch;
+    }
+    /** Tells whether that route takes idempotency keys, as the last acknowledgement of such a key has said. */
+    get takesKeyedItems() {
+        return this.#takesKeyedItems;
+    }
+    /** A program's fetch or token function may depend on who is calling, so each append then needs its own request. */
+    get dependsOnCaller() {
+        return Boolean(this.#options.fetch || this.#tokens);
     }
     /** Sends a request once. */
     attempt(method, path, request) {
@@ -102,8 +114,11 @@ class Server {
         const send = async () => {
             const { answer, text } = await this.#fetch(method, path, request);
             retryAfterMs = 1000 * (Number(answer.headers.get("Retry-After")) || 0);
-            if (answer.ok && path.endsWith("/batches"))
+            if (answer.ok && path.endsWith("/batches")) {
                 this.#offersAppends = Boolean(answer.headers.get("Oncelog-Appends"));
+                if (request.idempotencyKey)
+                    this.#takesKeyedItems = Boolean(answer.headers.get("Oncelog-Keyed-Appends"));
+            }
             request.onResponseText?.(text);
             const result = read(answer, text, request.member, this.#served.isLost(method, path, answer.status));
             this.#served.noteSuccess(method, path);
@@ -111,8 +126,9 @@ class Server {
                 request.fence.onIgnored();
             return result;
         };
+        const carry = () => (request.upload ? this.uplink.carry(path, request.body ?? "", request.signal, send) : send());
         try {
-            return { answer: await (request.upload ? this.uplink.carry(path, request.body ?? "", request.signal, send) : send()) };
+            return { answer: await (request.isLimited ? this.#writeLimit.run(request.signal, carry) : carry()) };
         }
         catch (error) {
             return { error, retryAfterMs };
@@ -120,7 +136,7 @@ class Server {
     }
     /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
     async call(method, path, request, first) {
-        let maybeApplied = false;
+        let maybeApplied = request.mayBeStored ?? false;
         // After a retryable refusal of an upload, the server may still accept a copy of the request that a proxy has made.
         let copyMayLand = false;
         let retries = 0;

@@ -50,7 +50,7 @@ interface TransactOptions {
     commits?: Schemas["TransactionCommit"][];
     signal?: AbortSignal;
 }
-/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
+/** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 export declare class Writer {
     #private;
     constructor(server: Server, topics: Topics, idPool: IdPool, fence: NameFence);

@@ -3,12 +3,11 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Writer = void 0;
 exports.collect = collect;
 exports.sendableKey = sendableKey;
-// Writes that take one request each, and are safe to retry: `append`, `appendEach` and transactions.
+// Writes that are safe to retry: `append`, `appendEach` and transactions. Each takes one request, which appends may share.
 //
-// Unlike `send`, they are not batched in the background. The server recognises their retries by idempotency keys. With
-// `appendEach`, it takes the keys from the values. For the other writes, the client makes up a random key if the program gives
-// none. The exception is an `append` without a key to a gateway, which is a server that stores its records in Kafka: that uses a
-// producer id from the `IdPool` if it can.
+// The server recognises their retries by idempotency keys. With `appendEach`, it takes the keys from the values. For the other
+// writes, the client makes up a random key if the program gives none. The exception is an `append` without a key to a gateway,
+// which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
 const errors_js_1 = require("./errors.js");
@@ -18,6 +17,7 @@ const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
 const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
+const shared_appends_js_1 = require("./shared_appends.js");
 const slips_js_1 = require("./slips.js");
 /**
  * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
@@ -44,42 +44,54 @@ async function collect(fill, subject, isStoredOnce) {
         open = false;
     }
 }
-/** Sends one request for each write, and retries it until it gets a final response or reaches its deadline. */
+/** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 class Writer {
     #server;
     #topics;
     #idPool;
     #fence;
+    #shared;
     constructor(server, topics, idPool, fence) {
         this.#server = server;
         this.#topics = topics;
         this.#idPool = idPool;
         this.#fence = fence;
+        this.#shared = new shared_appends_js_1.SharedAppends(server);
     }
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
         const key = await sendableKey(idempotencyKey);
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
-        const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
         const fence = await this.#fence.header(record.topic);
+        const turn = inKafka ? undefined : await this.#shared.join({ record, partition: chosen, key, fence });
+        if (turn?.ack)
+            return turn.ack;
         try {
+            const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
             // Only a gateway needs the id pool, because Kafka keeps each idempotency key in memory for days. A server with its own disk
             // needs just a few bytes to remember a random key.
-            let response = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
-            response ??= await this.#server.call("POST", url, {
+            const pooled = idempotencyKey === undefined && inKafka ? await this.#idPool.append(url, record.json, deadline, fence) : undefined;
+            if (pooled)
+                return (0, shared_appends_js_1.ackOf)(pooled);
+            const request = {
                 member: "baseOffset",
                 deadline,
                 upload: true,
+                isLimited: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
                 idempotencyKey: (0, headers_js_1.headerValue)(key),
-            });
-            return { partition: response.partition, offset: response.baseOffset, duplicate: response.duplicate };
+                mayBeStored: turn?.mayBeStored,
+            };
+            return (0, shared_appends_js_1.ackOf)(await this.#server.call("POST", url, request, turn?.firstAttempt));
         }
         catch (error) {
             this.#topics.noteFailedWrite(record.topic, chosen, error);
             throw error;
+        }
+        finally {
+            turn?.leave?.();
         }
     }
     async appendEach(topic, values, options) {
@@ -94,7 +106,8 @@ class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, body: `[${[...values].map(json_js_1.stringify).join()}]` };
+        const body = `[${[...values].map(json_js_1.stringify).join()}]`;
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
@@ -129,7 +142,7 @@ class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, fence, body, idempotencyKey: (0, headers_js_1.headerValue)(key), signal };
+        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: (0, headers_js_1.headerValue)(key), signal };
         const sent = [...batches.values()];
         const pending = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await pending.catch((error) => {
@@ -153,6 +166,8 @@ const maxKeyBytes = 255;
 async function sendableKey(key = (0, json_js_1.randomName)()) {
     if (typeof key !== "string")
         throw (0, errors_js_1.invalid)(`the idempotency key must be a string, not ${key === null ? key : typeof key}`);
+    if (key.length <= maxKeyBytes && /^[ -~]*$/.test(key))
+        return (0, record_js_1.fromByteString)(key); // the usual case, and much faster
     const bytes = Uint8Array.from([...key].flatMap(utf8));
     if (bytes.length <= maxKeyBytes && !/\p{Surrogate}/u.test(key) && bytes.every((b) => b >= 0x20 && b !== 0x7f))
         return bytes;

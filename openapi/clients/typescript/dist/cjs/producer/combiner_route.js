@@ -1,8 +1,8 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.AppendsRoute = void 0;
-// Tracks whether the `Combiner` can use POST /appends at the moment. After a failure, the route is paused, for twice as long each
-// time, and batches are sent to their partitions' own routes.
+// Tracks whether the `Combiner` or `SharedAppends` can use POST /appends at the moment. After a failure, the route is paused, for
+// twice as long each time, and batches are sent to their partitions' own routes.
 //
 // A proxy may refuse the route although the server offers it. The proxy's response does not prove that nothing was stored. A batch
 // that may be stored must keep its sequence numbers, so it would fail if it needed new ones, as it does after its topic was
@@ -17,19 +17,24 @@ const idleCheckMs = 1_000;
 class AppendsRoute {
     #server;
     #isIdle;
+    #onProbed;
     /** True if the server itself has responded to a probe, and to every combined request since. */
     #isReachable = false;
     #isProbing = false;
     #pausedUntil = 0;
     #nextPauseMs = firstPauseMs;
-    /** `isIdle` tells whether the client has no batch that could take the route. */
-    constructor(server, isIdle) {
+    /** `isIdle` tells whether the client has no batch that could take the route. `onProbed` is called after each probe. */
+    constructor(server, isIdle, onProbed = () => { }) {
         this.#server = server;
         this.#isIdle = isIdle;
+        this.#onProbed = onProbed;
+    }
+    get isPaused() {
+        return performance.now() < this.#pausedUntil;
     }
     /** Tells whether batches may take the route now. If a probe is due, it starts one in the background. */
     checkUsable() {
-        if (performance.now() < this.#pausedUntil)
+        if (this.isPaused)
             return false;
         if (!this.#isReachable && !this.#isProbing)
             void this.probe();
@@ -48,6 +53,7 @@ class AppendsRoute {
         this.#isReachable = "answer" in result;
         if (!this.#isReachable)
             this.#pause();
+        this.#onProbed();
     }
     noteSuccess() {
         if (performance.now() > this.#pausedUntil + recoveryMs)
@@ -60,7 +66,7 @@ class AppendsRoute {
         this.#pause();
     }
     #pause() {
-        if (performance.now() < this.#pausedUntil)
+        if (this.isPaused)
             return; // requests that fail together count once
         this.#pausedUntil = performance.now() + this.#nextPauseMs;
         this.#nextPauseMs = Math.min(2 * this.#nextPauseMs, maxPauseMs);

@@ -1,0 +1,181 @@
+"use strict";
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.ackOf = exports.SharedAppends = void 0;
+// Lets concurrent appends share a request to POST /appends. What that request does not store, each caller sends again alone.
+//
+// There is one slot. The appends that a program makes together take it together, and an append that is alone goes on its partition's
+// own route. Later appends wait, and share the next request. A request holds the slot until it ends, but for `maxHoldMs` at most. A
+// slow or stalled request therefore delays nobody else for longer.
+const errors_js_1 = require("./errors.js");
+const combiner_route_js_1 = require("./producer/combiner_route.js");
+const gather_js_1 = require("./producer/gather.js");
+const process_js_1 = require("./runtime/process.js");
+const maxHoldMs = 5;
+const maxItems = 256;
+/** In characters. A larger record goes alone. */
+const maxRecordSize = 16 << 10;
+const maxRequestSize = 128 << 10;
+/**
+ * Until the client knows whether appends can share, this many go alone at once. The rest of its first burst waits for the answer,
+ * but for `maxDiscoveryMs` at most.
+ */
+const maxAloneDuringDiscovery = 16;
+const maxDiscoveryMs = 1_000;
+/**
+ * True where one caller's request may carry the appends of others. An edge function's requests end with the invocation that has made
+ * them, even if it imitates a process. In a page, an append that waits would be lost if the user left.
+ */
+function runtimeCanShare() {
+    const host = globalThis;
+    const isEdgeFunction = "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
+    return process_js_1.isProcess && !isEdgeFunction;
+}
+class SharedAppends {
+    #server;
+    #route;
+    #mayShare;
+    #waiting = [];
+    #inFlight = 0;
+    /** Each request has its own object, so that a late one cannot free the slot for its successor. */
+    #slot = { freeAt: 0 };
+    #timer;
+    #discoveryEndsAt;
+    constructor(server) {
+        this.#server = server;
+        this.#mayShare = runtimeCanShare() && !server.dependsOnCaller;
+        const isIdle = () => this.#inFlight === 0 && this.#waiting.length === 0;
+        this.#route = new combiner_route_js_1.AppendsRoute(server, isIdle, () => this.#start());
+    }
+    /** Returns undefined if the append cannot share. One with an empty key would get the whole request refused. */
+    join(append) {
+        const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+        if (!this.#mayShare || !isFit || this.#isRuledOut())
+            return undefined;
+        return new Promise((resolve) => {
+            if (this.#waiting.push({ append, resolve }) === 1)
+                this.#startSoon();
+        });
+    }
+    #isRuledOut() {
+        return this.#server.takesKeyedItems === false || this.#route.isPaused;
+    }
+    #startSoon() {
+        void (0, gather_js_1.gather)(() => this.#waiting.length, Infinity).then(() => this.#start());
+    }
+    /** Starts as many of the waiting appends as may go now, and sets the timer for the rest. */
+    #start() {
+        clearTimeout(this.#timer);
+        while (this.#waiting.length > 0) {
+            // The route is probed only if appends overlap, so a lone caller never pays for that.
+            const overlaps = this.#inFlight + this.#waiting.length > 1;
+            const canShare = overlaps && this.#server.takesKeyedItems === true && this.#route.checkUsable();
+            const delayMs = (canShare ? this.#slot.freeAt : this.#aloneAllowedAt()) - performance.now();
+            if (delayMs > 0) {
+                this.#timer = setTimeout(() => this.#start(), delayMs);
+                return;
+            }
+            this.#send(this.#take(canShare ? maxItems : 1));
+        }
+    }
+    /** Returns when the next append may go alone, while the route cannot be used. */
+    #aloneAllowedAt() {
+        if (this.#inFlight < maxAloneDuringDiscovery || this.#isRuledOut())
+            return 0;
+        this.#discoveryEndsAt ??= performance.now() + maxDiscoveryMs;
+        return this.#discoveryEndsAt;
+    }
+    /** Takes the appends for one request, whose header Producer-Fence must be right for all of them. */
+    #take(limit) {
+        const fence = this.#waiting[0]?.append.fence?.value;
+        let size = 0;
+        const end = this.#waiting.findIndex(({ append }, i) => {
+            size += append.record.json.length;
+            return i === limit || size > maxRequestSize || append.fence?.value !== fence;
+        });
+        return this.#waiting.splice(0, end < 0 ? Infinity : end);
+    }
+    #send(taken) {
+        const slot = { freeAt: performance.now() + maxHoldMs };
+        this.#slot = slot;
+        this.#inFlight++;
+        const leave = () => {
+            slot.freeAt = 0;
+            this.#inFlight--;
+            if (this.#waiting.length > 0)
+                this.#startSoon();
+        };
+        if (taken.length === 1) {
+            taken[0]?.resolve({ leave });
+            return;
+        }
+        void this.#post(taken.map(({ append }) => append)).then((turns) => {
+            for (const [i, turn] of turns.entries())
+                taken[i]?.resolve(turn);
+            leave();
+        });
+    }
+    /** Makes one attempt, and returns what it means for each append. It never rejects. */
+    async #post(appends) {
+        const body = `{"appends":[${appends.map(encodeItem).join()}]}`;
+        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer: "partial-acks", fence: appends[0]?.fence, body };
+        const result = await this.#server.attempt("POST", "/appends", request);
+        if ("error" in result) {
+            // The server's refusal of some items, such as a reused key, is no reason to stop sharing.
+            const isFromServer = result.error instanceof errors_js_1.OncelogError && result.error.problem !== undefined;
+            if (!isFromServer)
+                this.#route.noteFailure(result.error);
+            return turnsAfterFailure(appends, result);
+        }
+        const acks = matchAcks(appends, result.answer.appends);
+        if (acks)
+            this.#route.noteSuccess();
+        else
+            this.#route.noteFailure(undefined);
+        return acks?.map((ack) => ({ ack })) ?? appends.map(() => ({ mayBeStored: true }));
+    }
+}
+exports.SharedAppends = SharedAppends;
+let decoder;
+function encodeItem({ record, partition, key }) {
+    decoder ??= new TextDecoder("utf-8", { ignoreBOM: true });
+    const target = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
+    return `{${target},"idempotencyKey":${JSON.stringify(decoder.decode(key))},"records":[${record.json}]}`;
+}
+/** Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. */
+function matchAcks(appends, responses) {
+    if (!Array.isArray(responses) || responses.length !== appends.length)
+        return undefined;
+    const fits = ({ record, partition }, i) => responses[i]?.topic === record.topic && responses[i]?.partition === partition;
+    return appends.every(fits) ? responses.map(exports.ackOf) : undefined;
+}
+const ackOf = ({ partition, baseOffset, duplicate }) => ({ partition, offset: baseOffset, duplicate });
+exports.ackOf = ackOf;
+/** Returns each append's share of a failed request. The server lists the items that it has refused or stored. */
+function turnsAfterFailure(appends, { error, retryAfterMs }) {
+    if (!(error instanceof errors_js_1.OncelogError))
+        return appends.map(() => ({ mayBeStored: true }));
+    const refused = new Set(Array.isArray(error.problem?.errors) ? error.problem.errors.map((item) => item?.pointer) : []);
+    const isRefused = (i) => refused.has(`/appends/${i}`);
+    const others = appends.filter((_, i) => !isRefused(i));
+    const acks = matchAcks(others, error.problem?.acks);
+    // A proxy's 413 proves nothing here: it may have replaced the body of the server's 413 for one item.
+    const storedNothing = error.outcome === "not-applied" && error.code !== "foreign-answer";
+    return appends.map((_, i) => {
+        const ack = isRefused(i) ? undefined : acks?.shift();
+        if (ack)
+            return { ack };
+        // A final error may be about another item, so the append's own request has to show what is wrong with it, if anything.
+        const mayBeStored = !storedNothing && !isRefused(i);
+        if (!error.retryable)
+            return { mayBeStored };
+        return { firstAttempt: { error: errorOfItem(error, mayBeStored ? "unknown" : "not-applied"), retryAfterMs } };
+    });
+}
+/** Copies a request's error without what it says of the other items. Each append needs its own, because retries modify it. */
+function errorOfItem({ code, message, retryable, status, problem }, outcome) {
+    const ownProblem = problem && { ...problem, outcome };
+    delete ownProblem?.acks;
+    delete ownProblem?.errors;
+    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
+    return new errors_js_1.OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+}

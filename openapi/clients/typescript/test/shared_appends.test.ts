@@ -1,0 +1,204 @@
+// Concurrent appends share requests, and each still means what it would mean alone.
+import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { type TestContext, test } from "node:test";
+import { Client, type ClientOptions, type OncelogError } from "oncelog";
+import { all, gate, harness, ownServer, quiet, stoppable, until, upTo } from "./harness.js";
+
+const { server, topic, values, client } = harness();
+const realFetch = globalThis.fetch;
+
+type Fate = (send: () => Promise<Response>) => Promise<Response>;
+const pass: Fate = (send) => send();
+
+/** Notes the appends that go through the global fetch. A test can replace the fates of the requests. */
+function watchRequests(t: TestContext) {
+  const line = { shared: [] as string[][], alone: [] as [string, string | null][], onShared: pass, onProbe: pass, onAlone: pass };
+  t.mock.method(globalThis, "fetch", (url: string, init: RequestInit = {}) => {
+    const send = () => realFetch(url, init);
+    const headers = new Headers(init.headers);
+    if (url.endsWith("/batches")) {
+      line.alone.push([String(headers.get("Idempotency-Key")).slice(1, -1), headers.get("Authorization")]);
+      return line.onAlone(send);
+    }
+    if (!url.endsWith("/appends")) return send();
+
+    const keys = JSON.parse(String(init.body)).appends.map((item: { idempotencyKey: string }) => item.idempotencyKey);
+    if (keys.length === 0) return line.onProbe(send);
+    line.shared.push(keys);
+    return line.onShared(send);
+  });
+  return line;
+}
+
+/** Returns a client that has found the route, and knows the topic. */
+async function sharingClient(t: TestContext, name: string, options: ClientOptions = {}, url = server.url) {
+  const line = watchRequests(t);
+  const log = new Client(url, { ...quiet, ...options });
+  await log.createTopic(name);
+  await log.createTopic(`${name}-warm-up`);
+  await until(async () => {
+    await Promise.all(upTo(2).map((n) => log.append(`${name}-warm-up`, n)));
+    return line.shared.length > 0;
+  });
+
+  line.shared.length = line.alone.length = 0;
+  const append = (key: string, value: unknown = key) => log.append(name, value, { idempotencyKey: key });
+  return { line, log, append };
+}
+
+const errorOf = (call: Promise<unknown>) => call.then(() => assert.fail("the call has succeeded"), (error: OncelogError) => error);
+
+test("a lone caller uses only the route of its partition", async (t) => {
+  const line = watchRequests(t);
+  const probe = t.mock.fn(pass);
+  line.onProbe = probe;
+  const [name, log] = [await topic("lone"), client()];
+
+  for (const n of upTo(5)) await log.append(name, n);
+
+  assert.deepEqual([line.alone.length, line.shared.length, probe.mock.callCount()], [5, 0, 0]);
+});
+
+test("keys mean the same on both routes", async (t) => {
+  const { line, append } = await sharingClient(t, "keys");
+  const keys = ["plain", '"quoted"', " spaces ", "back\\slash", "clé", "\ufeffmark", "line\u2028separator"];
+
+  const acks = await Promise.all(keys.map((key) => append(key)));
+
+  assert.deepEqual(line.shared, [keys]);
+  const stored = await values("keys");
+  for (const [i, key] of keys.entries()) {
+    assert.equal(stored[acks[i]?.offset ?? -1], key);
+    assert.deepEqual(await append(key), { ...acks[i], duplicate: true });
+  }
+});
+
+test("a burst takes few requests", async (t) => {
+  const { line, append } = await sharingClient(t, "burst");
+
+  await Promise.all(upTo(600).map((n) => append(`${n}`)));
+
+  assert.deepEqual(line.shared.map((keys) => keys.length), [256, 256, 88]);
+  assert.equal((await values("burst")).length, 600);
+});
+
+test("a refusal fails only its own append, and does not stop the sharing", async (t) => {
+  const { line, append } = await sharingClient(t, "refusal");
+  await append("b", "first");
+
+  const [a, b, c] = await Promise.all([append("a"), errorOf(append("b")), append("c")]);
+  await Promise.all([append("d"), append("e")]);
+
+  const stored = await values("refusal");
+  assert.deepEqual([stored[a.offset ?? -1], b.code, b.outcome, stored[c.offset ?? -1]], ["a", "key-reused", "not-applied", "c"]);
+  assert.deepEqual(line.shared, [["a", "b", "c"], ["d", "e"]]);
+  assert.deepEqual(line.alone.map(([key]) => key), ["b", "b"]);
+});
+
+test("a lost response stores nothing twice", async (t) => {
+  const { line, append } = await sharingClient(t, "lost");
+  line.onShared = (send) => send().then(() => Promise.reject(new TypeError("reset")));
+
+  const acks = await Promise.all([append("a"), append("b")]);
+
+  assert.deepEqual(acks.map(({ duplicate }) => duplicate), [true, true]);
+  assert.deepEqual((await values("lost")).sort(), ["a", "b"]);
+});
+
+test("the outcome is unknown if the shared request may have stored an append that then fails alone", async (t) => {
+  const { line, append } = await sharingClient(t, "unknown");
+  line.onShared = (send) => send().then(() => new Response("no", { status: 403 }));
+  line.onAlone = async () => Response.json({ code: "forbidden", outcome: "not-applied", retryable: false }, { status: 403 });
+
+  const errors = await Promise.all([errorOf(append("a")), errorOf(append("b"))]);
+
+  assert.deepEqual(errors.map(({ code, outcome }) => `${code} ${outcome}`), ["forbidden unknown", "forbidden unknown"]);
+});
+
+test("no retry comes before Retry-After or after the deadline", async (t) => {
+  const { line, append } = await sharingClient(t, "retry-after");
+  const problem = { code: "rate-limited", outcome: "not-applied", retryable: true };
+  line.onShared = async () => Response.json(problem, { status: 429, headers: { "Retry-After": "3600" } });
+
+  const errors = await Promise.all([errorOf(append("a")), errorOf(append("b"))]);
+
+  assert.deepEqual(errors.map(({ code }) => code), ["rate-limited", "rate-limited"]);
+  assert.deepEqual(line.alone, []);
+});
+
+test("a stalled request delays only its own appends", async (t) => {
+  const { line, append } = await sharingClient(t, "stalled");
+  const released = gate();
+  line.onShared = (send) => released.then(send);
+  const stalled = Promise.all([append("a"), append("b")]);
+  await until(() => line.shared.length > 0);
+  line.onShared = pass;
+
+  await Promise.all([append("c"), append("d")]);
+
+  assert.deepEqual((await values("stalled")).sort(), ["c", "d"]);
+  released.open();
+  await stalled;
+});
+
+test("a worker waits for the shared appends that its handler has not awaited", async (t) => {
+  const { line, log, append } = await sharingClient(t, "results");
+  const [input, released, options] = [await topic("input", [1]), gate(), stoppable()];
+  line.onShared = (send) => released.then(send);
+  let hasEnded = false;
+
+  const worker = log.work(input, "worker", () => void Promise.all([append("a"), append("b")]), options).then(() => {
+    hasEnded = true;
+  });
+  await until(() => line.shared.length > 0);
+  options.stop();
+  await values(input);
+
+  assert.equal(hasEnded, false);
+  assert.doesNotMatch(await (await realFetch(`${server.url}/topics/input/consumers/worker`)).text(), /"lag":0/);
+  released.open();
+  await worker;
+  assert.equal((await values("results")).length, 2);
+});
+
+test("behind a proxy that blocks the route, appends go alone, and at most 256 at once", async (t) => {
+  const line = watchRequests(t);
+  const [name, log, released] = [await topic("blocked"), client(), gate()];
+  line.onProbe = async () => new Response("blocked", { status: 403 });
+  await log.append(name, "first");
+  line.alone.length = 0;
+  line.onAlone = (send) => released.then(send);
+
+  const appends = Promise.all(upTo(300).map((n) => log.append(name, n)));
+  await until(() => line.alone.length >= 256);
+
+  assert.equal(line.alone.length, 256);
+  released.open();
+  await appends;
+  assert.deepEqual([line.shared, (await values(name)).length], [[], 301]);
+});
+
+test("a fixed token shares, and a token function gives each append the token of its own caller", async (t) => {
+  const { url, prepared: tokens } = await ownServer(t, [], (own) => [own.token("admin"), own.token("produce")]);
+  const { line, log: admin } = await sharingClient(t, "tokens", { token: tokens[0] }, url);
+  const caller = new AsyncLocalStorage<number>();
+  const log = new Client(url, { token: () => tokens[(caller.getStore() ?? 0) % 2] });
+
+  await Promise.all(upTo(40).map((n) => caller.run(n, () => log.append("tokens", n, { idempotencyKey: `${n}` }))));
+
+  assert.deepEqual(new Map(line.alone), new Map(upTo(40).map((n) => [`${n}`, `Bearer ${tokens[n % 2]}`])));
+  assert.equal((await all(admin.readTopic("tokens"))).length, 40);
+});
+
+test("an edge function that imitates a process does not share", async (t) => {
+  const line = watchRequests(t);
+  const name = await topic("edge");
+  Object.assign(globalThis, { EdgeRuntime: "edge-runtime" });
+  t.after(() => Reflect.deleteProperty(globalThis, "EdgeRuntime"));
+  const log = client();
+
+  for (const _ of upTo(3)) await Promise.all(upTo(20).map((n) => log.append(name, n)));
+
+  assert.equal(line.alone.length, 60);
+});
