@@ -26,13 +26,14 @@ type command struct {
 
 	Method, Then string
 	Senders      [][]record
+	CloseAfter   float64 `json:"close_after"`
 }
 
 type record struct {
 	Call              int
 	Topic, Key, Value string
 	Partition         *int
-	Pause             float64
+	Pause, Cancel     float64
 }
 
 func (r record) toProducerRecord() producer.Record {
@@ -73,7 +74,7 @@ func describe(err error) object {
 		"outcome": producer.OutcomeOf(err),
 		"status":  0,
 		"message": err.Error(),
-		"stopped": errors.Is(err, producer.CodeStopped),
+		"stopped": errors.Is(err, producer.CodeStopped) && !errors.Is(err, producer.CodeClosed),
 	}
 	if e, ok := errors.AsType[*producer.Error](err); ok {
 		fields["code"], fields["status"] = e.Code, e.Status
@@ -114,6 +115,10 @@ func (d *driver) write(ctx context.Context, c command) error {
 	for _, records := range c.Senders {
 		senders.Go(func() { methods[c.Method](ctx, records) })
 	}
+	if c.CloseAfter > 0 {
+		time.Sleep(seconds(c.CloseAfter))
+		_ = d.producer.Close(ctx) // The second call, below, reports the error.
+	}
 	senders.Wait()
 
 	switch c.Then {
@@ -136,7 +141,13 @@ func (d *driver) send(ctx context.Context, records []record) {
 func (d *driver) append(ctx context.Context, records []record) {
 	for _, r := range records {
 		time.Sleep(seconds(r.Pause))
-		r.report(d.producer.Append(ctx, r.toProducerRecord(), "call "+strconv.Itoa(r.Call)))
+		callCtx, cancel := context.WithCancel(ctx)
+		if r.Cancel > 0 {
+			time.AfterFunc(seconds(r.Cancel), cancel)
+		}
+
+		r.report(d.producer.Append(callCtx, r.toProducerRecord(), "call "+strconv.Itoa(r.Call)))
+		cancel()
 	}
 }
 

@@ -53,8 +53,9 @@ const commands = {
     client = new Client(url, { giveUpAfter: 1000 * timeout, ...(name && { producer: name, resume }) });
   },
 
-  async write({ method, senders, then }) {
-    await Promise.all(senders.map(methods[method]));
+  async write({ method, senders, then, close_after: closeAfter }) {
+    const earlyClose = closeAfter && sleep(1000 * closeAfter).then(() => client.close());
+    await Promise.all([...senders.map(methods[method]), earlyClose]);
     if (then !== "wait") await client[then]();
   },
 

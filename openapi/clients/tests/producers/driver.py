@@ -11,8 +11,12 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 from oncelog import AsyncClient, Client, Error
+from oncelog._blame import ClientClosed
 
 _output = threading.Lock()
+
+CLOSED = Error("closed", "the client is closed", "not-applied")
+CANCELLED = Error("canceled", "the task was cancelled", "unknown")
 
 
 def say(**line):
@@ -58,11 +62,15 @@ class ThreadDriver:
     def close(self):
         self.client.close()
 
-    def write(self, method, senders, then):
+    def write(self, method, senders, then, close_after):
         # The client settles a future in another way if it has a callback, so only some writes add theirs at once.
         self.unwatched = None if then == "wait" else []
         with ThreadPoolExecutor(len(senders)) as threads:
-            list(threads.map(getattr(self, method), senders))
+            results = threads.map(getattr(self, method), senders)
+            if close_after:
+                time.sleep(close_after)
+                self.close()
+            list(results)
 
         try:
             if then != "wait":
@@ -90,6 +98,8 @@ class ThreadDriver:
                 report(record, self.client.append(**arguments(record), idempotency_key=f"call {record['call']}"))
             except Error as error:
                 report(record, error)
+            except ClientClosed:
+                report(record, CLOSED)
 
     def transaction(self, records):
         try:
@@ -122,12 +132,17 @@ class TaskDriver:
     def close(self):
         self.run(self.client.close())
 
-    def write(self, method, senders, then):
-        self.run(self.write_and_wait(method, senders, then))
+    def write(self, method, senders, then, close_after):
+        self.run(self.write_and_wait(method, senders, then, close_after))
 
-    async def write_and_wait(self, method, senders, then):
+    async def write_and_wait(self, method, senders, then, close_after):
         self.sends = []
-        await asyncio.gather(*map(getattr(self, method), senders))
+        writing = asyncio.gather(*map(getattr(self, method), senders))
+        if close_after:
+            await asyncio.sleep(close_after)
+            await self.client.close()
+        await writing
+
         try:
             if then != "wait":
                 await getattr(self.client, then)()
@@ -140,7 +155,13 @@ class TaskDriver:
 
     async def append(self, records):
         async for record in self.paced(records):
-            await self.report(record, self.client.append(**arguments(record), idempotency_key=f"call {record['call']}"))
+            call = self.client.append(**arguments(record), idempotency_key=f"call {record['call']}")
+            try:
+                await self.report(record, asyncio.wait_for(call, record["cancel"] or None))
+            except asyncio.TimeoutError:
+                report(record, CANCELLED)
+            except ClientClosed:
+                report(record, CLOSED)
 
     async def transaction(self, records):
         try:

@@ -3,11 +3,12 @@
 A driver reads one JSON command from each line, and writes {"done": true, "error": ERROR or null} when it has ended:
 
     {"do": "open", "url", "name", "resume", "timeout"}   creates a client; the timeout is in seconds
-    {"do": "write", "method", "senders", "then"}         `method` and `then` are as in steps.Write
+    {"do": "write", "method", "senders", "then", "close_after"}   all but `senders` are as in steps.Write
     {"do": "close"}
 
 Each sender is a list of records, which one thread, goroutine or task writes in order. A record has `call`, `topic`,
-`key`, `partition`, `value`, and `pause`, the seconds to wait before it. At any time, a driver may write these lines:
+`key`, `partition`, `value`, `pause`, the seconds to wait before it, and `cancel`, the seconds after which Go and
+asyncio cancel its append, or 0. At any time, a driver may write these lines:
 
     {"call": NUMBER, "ack": ACK}       history.py has the fields of ACK and ERROR
     {"call": NUMBER, "error": ERROR}

@@ -143,7 +143,8 @@ class Player:
 
     async def start_combining(self, write):
         """A client combines batches only once it has probed that route, and not for a while after a failure."""
-        warm_up = Write(write.records, routing=write.routing)
+        senders = write.senders if write.method == "append" else 1
+        warm_up = Write(write.records, write.method, write.routing, senders=senders)
         for _ in range(MAX_TRIES_TO_COMBINE):
             round = await self.play_round(warm_up, self.new_records(warm_up))
             if round.traffic.combined or round.failures:
@@ -188,7 +189,8 @@ class Player:
     async def send(self, round):
         """Returns when each record has its result."""
         write = round.write
-        error = await self.command("write", method=write.method, senders=self.senders(round), then=write.then)
+        options = {"method": write.method, "then": write.then, "close_after": write.close_after}
+        error = await self.command("write", senders=self.senders(round), **options)
         if write.then == "close":
             self.session.close_error = error
 
@@ -201,11 +203,12 @@ class Player:
         """Returns the records of a round as a driver takes them."""
         senders, write = {}, round.write
         wave_length = math.ceil(write.records / write.senders / write.waves)
-        for call in round.calls:
+        for position, call in enumerate(round.calls):
             records = senders.setdefault(call.record.sender, [])
             begins_a_later_wave = records and len(records) % wave_length == 0
             pause = write.pause if begins_a_later_wave else 0
-            records.append({**call.record._asdict(), "call": len(self.calls), "pause": pause})
+            cancel = write.cancel_after if position in write.cancelled else 0
+            records.append({**call.record._asdict(), "call": len(self.calls), "pause": pause, "cancel": cancel})
             self.calls.append(call)
         return list(senders.values())
 

@@ -71,7 +71,8 @@ class Traffic:
     def __init__(self):
         self.is_disturbed = False  # some request has not simply got a verdict
         self.is_refused = False  # the proxy has refused a request that the client has no alternative to
-        self.combined = 0  # requests with the batches of several partitions
+        self.combined = 0  # requests with the batches of several partitions, or with several appends
+        self.shared = 0  # only the latter
 
 
 class Proxy(contextlib.AsyncExitStack):
@@ -180,6 +181,7 @@ class Proxy(contextlib.AsyncExitStack):
     async def _handle(self, request, writer):
         name, fault = self._choose_fault(request)
         self.traffic.combined += _is_combined(request)
+        self.traffic.shared += _is_combined(request) and b'"idempotencyKey"' in request.body
         # The clients take a proxy's 413 as a verdict only on a single batch, and not on a combined request.
         has_verdict = name == "pass" or (name == "too large" and not _is_combined(request))
         self.traffic.is_disturbed |= not has_verdict

@@ -57,6 +57,10 @@ class Generator:
             steps += self.dice.choice(episodes)()
             if self.settings.producer != "unnamed" and self.dice.random() < 0.6:
                 steps.append(replace(self.write(), then="close"))  # the producer may have stopped
+
+        # These come last, because a cancelled append can arrive at any time, also in a topic that is created again.
+        if not self.resumes:
+            steps += [self.concurrent_appends() for _ in range(self.one_of(0, 1, 2))]
         return replace(self.settings, steps=steps)
 
     def possible_episodes(self):
@@ -99,6 +103,26 @@ class Generator:
             method=self.one_of("append", "transaction"),
             routing=self.one_of("keys", "partitions"),
             senders=self.one_of(1, 3),
+        )
+
+    def concurrent_appends(self):
+        """Returns a write whose appends share requests, with faults, cancellations and perhaps an early close."""
+        senders = self.one_of(4, 8) if self.settings.quota else self.one_of(4, 12, 24)
+        records = senders * self.one_of(1, 3)
+        close_after = self.one_of(0, 0, 0.003, 0.03)
+        fault = self.one_of(self.one_of(*LOSSES), self.dice.choice([*TEMPORARY_FAULTS, *REFUSALS]))
+        return Write(
+            records,
+            method="append",
+            routing=self.one_of("keys", "partitions", "none"),
+            large=self.some_positions(records, chance=0.3),
+            senders=senders,
+            then="close" if close_after else "wait",
+            cancelled=sorted(self.dice.sample(range(records), self.one_of(0, 1, records // 3))),
+            cancel_after=self.one_of(0.0005, 0.003, 0.02),
+            close_after=close_after,
+            target=self.one_of("combined", "combined", "writes"),
+            faults=[fault] * self.one_of(0, 1, 1, 3),
         )
 
     def write_to_one_partition(self):

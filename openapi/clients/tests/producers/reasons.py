@@ -38,6 +38,17 @@ def timed_out(history, call):
     return history.scenario.impatient and call.error.code in (*TIMED_OUT, *TEMPORARY)
 
 
+def cancelled(history, call):
+    """The caller has stopped waiting for its append."""
+    return call.round.calls.index(call) in call.round.write.cancelled and call.error.code == "canceled"
+
+
+def closed(history, call):
+    """docs/producers.md#what-covers-which-write: a closed client may refuse an append, or stop retrying one."""
+    has_cause_to_retry = call.round.traffic.is_disturbed and call.error.code in TEMPORARY
+    return bool(call.round.write.close_after) and (call.error.code == "closed" or has_cause_to_retry)
+
+
 def refused_by_proxy(history, call):
     """docs/producers.md#what-a-failure-means: Go's Send retries such a batch instead."""
     if history.client == "go" and call.round.write.method == "send":
@@ -100,6 +111,8 @@ def server_has_lost_data(history, call):
 
 REASONS = [
     timed_out,
+    cancelled,
+    closed,
     refused_by_proxy,
     too_large,
     batch_too_large_after_a_loss,

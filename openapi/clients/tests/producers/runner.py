@@ -57,10 +57,11 @@ class Runner:
         """A write that is meant for combined requests meets no fault if the client makes none, and would pass."""
         for client, totals in self.totals.items():
             steps = [step for case in cases if case.client == client for step in case.scenario.steps]
-            expected = sum(isinstance(step, Write) and step.target == "combined" for step in steps)
-            if expected >= MIN_WRITES_TO_EXPECT_COMBINING and not totals["combined requests"]:
-                print(f"FAIL  {client} has made no combined request in {expected} writes that were meant for them")
-                return False
+            methods = Counter(step.method for step in steps if isinstance(step, Write) and step.target == "combined")
+            for method, kind in ("send", "combined requests"), ("append", "shared requests"):
+                if methods[method] >= MIN_WRITES_TO_EXPECT_COMBINING and not totals[kind]:
+                    print(f"FAIL  {client} has made no {kind} in {methods[method]} writes that were meant for them")
+                    return False
         return True
 
     async def check_all(self, cases):
@@ -125,7 +126,9 @@ def totals_of(history):
         "records": len(calls),
         "duplicates": sum(bool(call.ack and call.ack.duplicate) for call in calls),
         "errors": sum(bool(call.error) for call in calls),
-        "combined requests": sum(round.traffic.combined for round in history.rounds),
+        "combined requests": sum(round.traffic.combined - round.traffic.shared for round in history.rounds),
+        "shared requests": sum(round.traffic.shared for round in history.rounds),
+        "cancelled": sum(bool(call.error and call.error.code == "canceled") for call in calls),
     }
 
 

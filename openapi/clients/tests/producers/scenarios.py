@@ -93,6 +93,30 @@ SCENARIOS = {
         partitions=12,
         batch_bytes=1000,
     ),
+    # A lone retry must find the idempotency key that the shared request has stored.
+    "shared_appends_lose_their_response": Scenario(
+        [Write(records=48, method="append", senders=16, target="combined", faults=["lose-response"])],
+        partitions=3,
+    ),
+    # Only the order of the acknowledgements says which appends they belong to.
+    "shared_appends_are_partly_refused": Scenario(
+        [Write(records=48, method="append", senders=16, large=[4, 10, 22, 40], target="combined")],
+        batch_bytes=1000,
+    ),
+    "shared_appends_are_cancelled_and_closed": Scenario(
+        [
+            Write(
+                records=48,
+                method="append",
+                senders=16,
+                then="close",
+                cancelled=[3, 9, 15, 21],
+                close_after=0.05,
+                target="combined",
+                faults=["slow-response", "lose-response"],
+            ),
+        ],
+    ),
     # The combined request has stored the batches. A client retries them after a pause, or sends them alone at once.
     "too_large_after_a_combined_request_and_a_reset": _too_large_after_a_combined_request("lose-response"),
     "too_large_after_a_combined_request_and_a_502": _too_large_after_a_combined_request("502-after"),

@@ -59,6 +59,9 @@ class Write(Part):
     waves: int = 1  # each sender divides its records into this many parts
     pause: float = 0.05  # seconds between two waves
     then: str = "wait"  # or "flush", or "close", after which a new client takes over
+    cancelled: list = field(default_factory=list)  # the positions of the appends that their callers cancel, if they can
+    cancel_after: float = 0.002  # seconds from the start of such a call
+    close_after: float = 0  # if set, the client is closed after so many seconds, while its senders still append
 
     target: str = "writes"  # the requests that meet the faults; proxy.py has the choices, also for the next two
     faults: list = field(default_factory=list)  # one for each request, in the order of their arrival
