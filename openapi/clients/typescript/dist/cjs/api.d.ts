@@ -4376,6 +4376,8 @@ export interface components {
              * @description When the topic will be deleted unless it is used again; absent if it does not expire. Changes to this field do not change the ETag.
              */
             expiresAt?: string;
+            /** @description Whether the topic has a source for webhooks. Present only when listing topics with totals=true and the admin scope. */
+            hasSource?: boolean;
             /**
              * @description The unique identifier of the topic. It changes if the topic is deleted and recreated with the same name.
              * @example 6f1d0b2a9c3e4d58
