@@ -54,8 +54,12 @@ const commands = {
   },
 
   async write({ method, senders, then, close_after: closeAfter }) {
-    const earlyClose = closeAfter && sleep(1000 * closeAfter).then(() => client.close());
-    await Promise.all([...senders.map(methods[method]), earlyClose]);
+    const writing = Promise.all(senders.map(methods[method]));
+    try {
+      if (closeAfter) await sleep(1000 * closeAfter).then(() => client.close());
+    } finally {
+      await writing; // also if `close` throws the error of an earlier send
+    }
     if (then !== "wait") await client[then]();
   },
 

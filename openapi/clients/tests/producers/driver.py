@@ -138,10 +138,12 @@ class TaskDriver:
     async def write_and_wait(self, method, senders, then, close_after):
         self.sends = []
         writing = asyncio.gather(*map(getattr(self, method), senders))
-        if close_after:
-            await asyncio.sleep(close_after)
-            await self.client.close()
-        await writing
+        try:
+            if close_after:
+                await asyncio.sleep(close_after)
+                await self.client.close()
+        finally:
+            await writing  # also if `close` raises the error of an earlier send
 
         try:
             if then != "wait":
