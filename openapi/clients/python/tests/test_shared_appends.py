@@ -251,7 +251,7 @@ class TokensTest(SharingCase):
         self.assertCountEqual(self.values(self.name), [1, 2])
 
     def test_each_append_has_the_token_of_its_own_caller(self):
-        scope = ContextVar("scope")
+        scope = ContextVar("scope", default="admin")  # a background thread would get the default
         log = self.client(self.proxy.url, token=lambda: self.server.tokens[scope.get()])
         keys = [f"{name} {n}" for n in range(32) for name in self.scopes]
 
