@@ -87,6 +87,8 @@ func (s *keyedSender) send(ctx context.Context, a *keyedAppend) (ack openapi.App
 }
 
 // shareOrSendAlone makes the first attempt of an append.
+//
+//nolint:contextcheck // leaving the slot starts the request of other callers
 func (s *keyedSender) shareOrSendAlone(ctx context.Context, a *keyedAppend) (openapi.AppendResponse, error) {
 	if s.slot.takeIfFree(a) {
 		defer s.slot.leave(a)
@@ -108,6 +110,8 @@ func (s *keyedSender) shareOrSendAlone(ctx context.Context, a *keyedAppend) (ope
 }
 
 // share waits for the next group, and for the result of its request.
+//
+//nolint:contextcheck // leaving the slot starts the request of other callers
 func (s *keyedSender) share(ctx context.Context, a *keyedAppend) (openapi.AppendResponse, error) {
 	a.result.sendAlone = true // stays if the group has no other append
 

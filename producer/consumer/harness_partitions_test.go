@@ -3,7 +3,6 @@ package consumer_test
 import (
 	"context"
 	"encoding/json"
-	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -84,11 +83,6 @@ func isReleaseOnly(q openapi.ClaimRequest) bool {
 
 func asksForSeveral(q openapi.ClaimRequest) bool {
 	return q.MaxPartitions != nil && *q.MaxPartitions > 1
-}
-
-func jsonResponse(status int, contentType, body string) *http.Response {
-	header := http.Header{"Content-Type": {contentType}}
-	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}
 }
 
 func (v *virtualServer) summary() openapi.ConsumerSummary {

@@ -47,7 +47,7 @@ func TestFileThatIsMountedAloneAndReplacedRefusesEverybody(t *testing.T) {
 			t.Fatal(err)
 		}
 		testenv.NeedMount(t, syscall.Mount(e.file.Path, mounted, "", syscall.MS_BIND, ""))
-		t.Cleanup(func() { syscall.Unmount(mounted, syscall.MNT_DETACH) })
+		t.Cleanup(func() { _ = syscall.Unmount(mounted, syscall.MNT_DETACH) })
 
 		e.start(func(o *access.Options) { o.File = mounted })
 		e.reload()

@@ -61,7 +61,7 @@ func startServerThatFailsTwice(t *testing.T) (url string, requests *atomic.Int32
 		case 2:
 			http.Error(w, "the disk is full", http.StatusInsufficientStorage)
 		default:
-			io.WriteString(w, responseAfterFailures)
+			_, _ = io.WriteString(w, responseAfterFailures)
 		}
 	}))
 	t.Cleanup(s.Close)

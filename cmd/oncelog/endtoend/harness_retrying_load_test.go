@@ -68,7 +68,6 @@ func (l *retryingLoad) produce(ctx context.Context, number int, pid int64) {
 			} else {
 				ack, err = client.AppendBatch(limited, blindTopic, 0, producer.BatchOptions{Sequence: &producer.Sequence{PID: pid, BaseSeq: seq}},
 					textBatch(value))
-
 			}
 			if err != nil {
 				at++

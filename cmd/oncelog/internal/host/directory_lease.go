@@ -169,7 +169,7 @@ func (l *directoryLease) path() string { return filepath.Join(l.dir, l.name) }
 
 // renew changes the content of the lease file. It closes the file each time, because NFS sends a write only then.
 func (l *directoryLease) renew() error {
-	f, err := os.OpenFile(l.path(), os.O_WRONLY|os.O_CREATE, 0o644) //nolint:gosec // other users' processes must read it
+	f, err := os.OpenFile(l.path(), os.O_WRONLY|os.O_CREATE, 0o644) // other users' processes must read it
 	if err != nil {
 		return err
 	}
