@@ -54,6 +54,10 @@ func TestCommandsSendRequestsConcurrently(t *testing.T) {
 		for p := range n {
 			g.appendRecords(fmt.Sprint("t", i), p, textRecord(fmt.Sprintf("anna %d %d", i, p)))
 		}
+
+		// The lists ask only about topics that have a consumer or a source.
+		g.oncelog("consumers", "seek", fmt.Sprint("t", i), "audit", "--to", "earliest")
+		g.oncelog("source", "set", fmt.Sprint("t", i), "--preset", "github", "--secret-file", writeTempFile(t, "secret"))
 	}
 
 	for _, c := range []struct{ command, held, prints string }{
