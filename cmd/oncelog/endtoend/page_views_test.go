@@ -133,7 +133,7 @@ func TestPageViews(t *testing.T) {
 	p.waitUntil(`document.querySelector("thead th").ariaSort === "ascending"`)
 	for i, s := range list.Items {
 		p.waitUntil(fmt.Sprintf(`["pid", "accepted", "duplicate"].map((c) => document.querySelectorAll('tbody [data-column="' + c + '"]')[%d].textContent).join(" ") === %q`,
-			i, formatWithCommas(s.PID)+" "+formatWithCommas(s.Counters.Accepted)+" "+formatWithCommas(s.Counters.Duplicate)))
+			i, fmt.Sprint(s.PID)+" "+formatWithCommas(s.Counters.Accepted)+" "+formatWithCommas(s.Counters.Duplicate)))
 	}
 	p.visit("#/", "oncelog")
 	p.waitForTotalsOfMetrics(g)
