@@ -23,19 +23,20 @@ func TestPageExplainsANextIDBeyondTheReservedOnes(t *testing.T) {
 func TestPageShowsProducerBlocks(t *testing.T) {
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
-	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+	first := g.newManualProducer("orders", 0)
+	first.mustSend(0, 0, paidOrderJSON)
 	g.restart(false)
 
 	const nextID = `[data-fact="Your next id"]`
 	p := openPage(t, g)
 	p.visit("#/producers", "Producers – oncelog")
 	p.waitForText(nextID, "after a random jump")
-	p.waitForText(".id-blocks", "0–999Reserved for unnamed producers. It issues no more ids.")
-	p.waitForMainText("After a restart")
+	p.waitForText(".id-blocks", fmt.Sprintf("%d–%dReserved for unnamed producers. It issues no more ids.", first.pid, first.pid+999))
+	p.waitForMainText("it skips a random range")
 
 	pid := g.newManualProducer("orders", 0).pid
 	p.waitForText(nextID, fmt.Sprint(pid+1))
-	p.waitForText(".id-blocks", fmt.Sprintf("1000–%dSkipped.", pid-1))
+	p.waitForText(".id-blocks", fmt.Sprintf("%d–%dSkipped.", first.pid+1000, pid-1))
 	p.checkAppearance("producer-blocks")
 
 	for range 40 {
