@@ -33,6 +33,14 @@ func TestRedirectedAppendIsRefused(t *testing.T) {
 	}
 }
 
+func TestReadWithEmptyAppendHeadersIsServed(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	e.createTopic("t")
+
+	e.get("/topics/t/records", "Idempotency-Key: ", "Producer-Seq: ").wantStatus(200)
+}
+
 // Python's HTTPHandler puts each line into the query of a GET.
 func TestRecordInTheQueryOfAGETIsRefused(t *testing.T) {
 	t.Parallel()
