@@ -131,6 +131,12 @@ func (r *docShell) redirectCurl() {
 func (r *docShell) checkTranscript(text string) {
 	r.t.Helper()
 	for _, step := range strings.Split(text, "$ ")[1:] {
+		// A variable keeps the value that its command has printed, because a second run could print another.
+		if m := regexp.MustCompile(`^(\w+)=\$\(`).FindStringSubmatch(step); m != nil {
+			r.variables += r.run(step + "declare -p " + m[1])
+			continue
+		}
+
 		command, want, answered := strings.Cut(step, "\n{")
 		if !answered {
 			r.run(command)
