@@ -25,16 +25,15 @@ func TestTheLastZeroRecordsAreNone(t *testing.T) {
 	}
 }
 
-// An upgrade must not make a script delete records that it has kept so far.
-func TestTrimmingBeforeMinusZeroWarnsAndDeletesNothing(t *testing.T) {
+func TestTrimmingBeforeMinusZeroIsRefused(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
 	g.createTopic("t", 1, openapi.TopicConfig{})
 	g.appendRecords("t", 0, textRecord("a"))
 
 	code, _, said := g.runWithInput("", "topic", "trim", "t", "--before", "-0")
-	if left := g.oncelog("consume", "t"); code != exitOK || left != "a\n" || !strings.Contains(said, "--before latest") {
-		t.Errorf("got exit code %d, %q and the records %q; want 0, a warning, and the record", code, said, left)
+	if left := g.oncelog("consume", "t"); code != exitUsage || left != "a\n" || !strings.Contains(said, "--before latest") {
+		t.Errorf("got exit code %d, %q and the records %q; want 2, advice, and the record", code, said, left)
 	}
 }
 

@@ -2,6 +2,7 @@ package endtoend
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/exec"
 	"strings"
@@ -11,6 +12,29 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 )
+
+func TestConsumeEscapesControlCharactersOnlyOnATerminal(t *testing.T) {
+	t.Parallel()
+	const value = "größe\t\x1b[2J\rforged\r\nnext"
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.appendRecords("t", 0, textRecord(value))
+
+	for flags, want := range map[string]string{"": "größe\t\\u001b[2J\\u000dforged\nnext\n", "--raw": value + "\n"} {
+		screen, terminal := openTerminal(t)
+		code := runCommand(t.Context(), strings.Fields("consume t --url "+g.url+" "+flags), nil, terminal, terminal)
+		must(t, terminal.Close())
+
+		shown, _ := io.ReadAll(screen) // the read ends with EIO once the terminal is closed
+		if want = strings.ReplaceAll(want, "\n", "\r\n"); code != exitOK || string(shown) != want {
+			t.Errorf("with the flags %q, got exit code %d and %q; want 0 and %q", flags, code, shown, want)
+		}
+	}
+
+	if piped := g.oncelog("consume", "t"); piped != value+"\n" {
+		t.Errorf("a pipe got %q, want the value unchanged", piped)
+	}
+}
 
 func TestProduceRefusesALineThatTheTerminalHasCut(t *testing.T) {
 	t.Parallel()
