@@ -135,7 +135,7 @@ func (r *reference) command(command *kong.Node) {
 	detail, _, _ := strings.Cut(command.Detail, "Manual: ")
 	r.paragraphs(summary + "\n\n" + strings.Replace(detail, "For example:\n\n", "", 1))
 	for _, argument := range command.Positional {
-		if argument.Help != "The topic." {
+		if argument.Help != "The topic." && argument.Help != "The name of the consumer." {
 			fmt.Fprintf(r, "- `%s`: %s\n", argument.Summary(), helpOf(argument))
 		}
 	}
@@ -167,7 +167,7 @@ func (r *reference) flags(heading string, flags []*kong.Flag) {
 		}
 		switch section := r.explained[line]; {
 		case f.Hidden, section == "Shared flags":
-		case section == "" || len(line) < 100 && section != "Topic settings": // a link would be no shorter
+		case section == "" || len(line) < 80 && section != "Topic settings": // a link would be no shorter
 			titles, lines[title] = appendOnce(titles, title), lines[title]+line
 			r.explained[line] = heading
 		default:
