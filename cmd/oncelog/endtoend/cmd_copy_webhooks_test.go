@@ -86,7 +86,7 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 		`other: the setting label="two\nlines"; the copy has ""`,
 		"other: the setting partitions=1; the copy has 2, so record keys go to other partitions",
 		"other: the named producer nightly, which would store its whole input again in the copy",
-		"Positions are not copied, and closed dead letters are open again in the copy; oncelog copy --help has the steps.",
+		"Positions are not copied, and closed dead letters are open again in the copy; docs/move.md has the steps.",
 	)
 
 	to.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
