@@ -55,6 +55,15 @@ function runtimeCanShare(): boolean {
   return isProcess && !isEdgeFunction;
 }
 
+/**
+ * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
+ * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
+ */
+function isShareableKey(key: Uint8Array): boolean {
+  const mayChangeInHeader = "Bun" in globalThis && key.some((byte) => byte >= 0x80);
+  return key.length > 0 && !mayChangeInHeader;
+}
+
 export class SharedAppends {
   readonly #server: Server;
   readonly #route: AppendsRoute;
@@ -73,9 +82,9 @@ export class SharedAppends {
     this.#route = new AppendsRoute(server, isIdle, () => this.#start());
   }
 
-  /** Returns undefined if the append cannot share. One with an empty key would get the whole request refused. */
+  /** Returns undefined if the append cannot share. */
   join(append: KeyedAppend): Promise<Turn> | undefined {
-    const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+    const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
     if (!this.#mayShare || !isFit || this.#isRuledOut()) return undefined;
 
     return new Promise((resolve) => {

@@ -19,7 +19,7 @@ export interface Turn {
 export declare class SharedAppends {
     #private;
     constructor(server: Server);
-    /** Returns undefined if the append cannot share. One with an empty key would get the whole request refused. */
+    /** Returns undefined if the append cannot share. */
     join(append: KeyedAppend): Promise<Turn> | undefined;
 }
 export declare const ackOf: ({ partition, baseOffset, duplicate }: Schemas["AppendResponse"]) => Ack;

@@ -30,6 +30,14 @@ function runtimeCanShare() {
     const isEdgeFunction = "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
     return process_js_1.isProcess && !isEdgeFunction;
 }
+/**
+ * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
+ * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
+ */
+function isShareableKey(key) {
+    const mayChangeInHeader = "Bun" in globalThis && key.some((byte) => byte >= 0x80);
+    return key.length > 0 && !mayChangeInHeader;
+}
 class SharedAppends {
     #server;
     #route;
@@ -46,9 +54,9 @@ class SharedAppends {
         const isIdle = () => this.#inFlight === 0 && this.#waiting.length === 0;
         this.#route = new combiner_route_js_1.AppendsRoute(server, isIdle, () => this.#start());
     }
-    /** Returns undefined if the append cannot share. One with an empty key would get the whole request refused. */
+    /** Returns undefined if the append cannot share. */
     join(append) {
-        const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+        const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
         if (!this.#mayShare || !isFit || this.#isRuledOut())
             return undefined;
         return new Promise((resolve) => {
