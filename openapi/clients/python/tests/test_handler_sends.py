@@ -127,6 +127,19 @@ class FailureTest(Case):
         self.assertEqual(self.dead_letters(handle), [0])
         self.assertRaises(Error, writer.flush)
 
+    def test_later_call_without_sends_does_not_commit_a_call_whose_send_is_pending(self):
+        writer, released = self.held_writer()
+
+        def handle(record):
+            if record.value == 0:
+                writer.send(self.out, TOO_LARGE)
+            elif record.value == 2:
+                released.set()
+
+        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+            self.assertEqual(self.dead_letters(handle), [0])
+        self.assertRaises(Error, writer.flush)
+
     def test_sends_of_the_rest_of_the_program_do_not_count(self):
         with ThreadPoolExecutor(1) as elsewhere:
             elsewhere.submit(int).result()  # starts the thread outside the handler

@@ -61,7 +61,7 @@ class Request(BaseHTTPRequestHandler):
             headers = {name: value for name, value in response.getheaders() if name != "Transfer-Encoding"}
             self.respond(response.status, headers, content)
 
-    do_GET = do_POST
+    do_GET = do_PUT = do_POST
 
     def fate_of(self, body):
         if key := self.headers["Idempotency-Key"]:
@@ -188,6 +188,29 @@ class ThreadsTest(SharingCase):
 
         self.assertEqual([ack.duplicate for ack in acks], [True, True])
         self.assertCountEqual(self.values(self.name), [1, 2])
+
+    def test_outcome_is_unknown_if_the_shared_request_may_have_stored_an_append_that_then_fails_alone(self):
+        log = self.sharing_client()
+
+        def close_topic_and_hide_the_outcome():
+            self.log.close_topic(self.name)
+            return 403, {}, b"blocked"
+
+        self.proxy.on_shared = close_topic_and_hide_the_outcome
+
+        errors = self.together(log, {"a": 1, "b": 2})
+
+        self.assertEqual([(error.code, error.outcome) for error in errors], [("topic-closed", "unknown")] * 2)
+
+    def test_shared_appends_of_a_replaced_producer_are_fenced(self):
+        log = self.sharing_client(producer=self.name)
+        log.place(self.name)
+        self.client(self.server.url, producer=self.name).place(self.name)
+
+        errors = self.together(log, {"a": 1, "b": 2})
+
+        self.assertEqual([error.code for error in errors], ["producer-fenced"] * 2)
+        self.assertEqual((self.proxy.shared, self.values(self.name)), ([["a", "b"]], []))
 
     def test_no_retry_comes_before_retry_after_or_after_the_deadline(self):
         log = self.sharing_client()

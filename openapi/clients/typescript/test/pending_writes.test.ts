@@ -63,6 +63,25 @@ describe("a write that the handler does not await", { concurrency: true, timeout
     }
   }
 
+  test("delays the transaction that stores a transform's results", async () => {
+    const [{ input, output }, results] = [await newTopics(1), await topic("results")];
+    const { log, released } = holdingWrites(output);
+    const called = gate();
+
+    const working = log.transform(input, "c", (_, tx) => {
+      tx.send(results, "result");
+      void log.send(output, "note");
+      called.open();
+    }, stoppable());
+    await called;
+    await sleep(500); // a worker that did not wait would commit meanwhile
+    const early = await values(results);
+    released.open();
+    await working;
+
+    assert.deepEqual([early, await values(results), await values(output)], [[], ["result"], ["note"]]);
+  });
+
   test("does not delay the next calls", async (t) => {
     const { input, output } = await newTopics(20);
     const { log, released } = holdingWrites(output);

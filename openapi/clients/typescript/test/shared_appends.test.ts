@@ -106,6 +106,17 @@ test("a refusal fails only its own append, and does not stop the sharing", async
   assert.deepEqual(line.alone.map(([key]) => key), ["b", "b"]);
 });
 
+test("the shared appends of a replaced producer are fenced", async (t) => {
+  const { line, log, append } = await sharingClient(t, "fenced", { producer: "replaced" });
+  await log.place("fenced");
+  await new Client(server.url, { producer: "replaced" }).place("fenced");
+
+  const errors = await Promise.all([errorOf(append("a")), errorOf(append("b"))]);
+
+  assert.deepEqual(errors.map(({ code }) => code), ["producer-fenced", "producer-fenced"]);
+  assert.deepEqual([line.shared, await values("fenced")], [[["a", "b"]], []]);
+});
+
 test("a lost response stores nothing twice", async (t) => {
   const { line, append } = await sharingClient(t, "lost");
   line.onShared = (send) => send().then(() => Promise.reject(new TypeError("reset")));
