@@ -96,6 +96,27 @@ func TestKeyThatIsNotUTF8IsRefused(t *testing.T) {
 	expectEqual(t, 1, len(e.readRecords(partition).Records))
 }
 
+// A substitute is a hash of the body, so it would miss a retry whose body has changed.
+func TestKeyThatIsNotUTF8IsPreferredToASubstitute(t *testing.T) {
+	t.Parallel()
+	for name, selectors := range map[string]string{
+		"of a request":   "idempotencyKeyFrom=header:X-Id",
+		"of each record": "idempotencyKeyFrom=header:X-Id&idempotencyKeyFrom=each:/id",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			e := newEnv(t).unchecked()
+			partition := e.createTopic("t")
+			path := "/topics/t/records?missingKey=store&" + selectors
+
+			e.doJSON("POST", path, `{"id":1,"attempt":1}`, "X-Id: m\xfcller").wantStatus(200)
+			e.doJSON("POST", path, `{"id":1,"attempt":2}`, "X-Id: m\xfcller").wantStatus(200)
+
+			expectEqual(t, 1, len(e.readRecords(partition).Records))
+		})
+	}
+}
+
 func TestWebPageMaySendEverySpellingOfTheKeyHeader(t *testing.T) {
 	t.Parallel()
 	const origin, names = "https://shop.example", "idempotency_key, idempotencykey, x-idempotency-key"

@@ -84,6 +84,15 @@ func newTooLargeError(format string, actual, limit int) error {
 const KeyNotUTF8 = "is not UTF-8 (fetch and Python send headers as Latin-1); " +
 	"use only ASCII, or percent-encode the key"
 
+// RequireUTF8Headers makes [KeyFinder.Key] fail if a header that is part of the key is not UTF-8.
+func (f *KeyFinder) RequireUTF8Headers() {
+	for i := range f.parts {
+		if p := &f.parts[i]; p.Kind == Header && p.err == nil && !utf8.Valid(p.text) {
+			p.err = &Error{p.Place, KeyNotUTF8}
+		}
+	}
+}
+
 // setResult stores the value that was found for this part of the key, or an error if the value cannot be used
 // in an idempotency key.
 func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err error) {
@@ -96,8 +105,6 @@ func (p *idempotencyKeyPart) setResult(text []byte, kind jsontext.Kind, err erro
 	case err != nil:
 	case len(text) == 0:
 		p.err = &Error{p.Place, "is empty"}
-	case p.Kind == Header && !utf8.Valid(text):
-		p.err = &Error{p.Place, KeyNotUTF8}
 	case kind != '"' && (kind != '0' || bytes.ContainsAny(text, ".eE")):
 		// Non-integer numbers are rejected because a retry could spell the same number differently, such as 1.5
 		// and 15e-1.
