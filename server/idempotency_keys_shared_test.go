@@ -47,6 +47,40 @@ func TestTopicKeysAreSharedOnEveryRoute(t *testing.T) {
 	}
 }
 
+// A client sends an append alone or beside others, so its retry may take the other route.
+func TestKeyedItemsUseTheKeysOfTheirCaller(t *testing.T) {
+	t.Parallel()
+	e := newAuthEnv(t)
+	e.createTopic("t")
+	shop, tenant := e.tokenWithTopicKeys(t, "shop", "produce"), e.token(t, "acme", "produce")
+	isDuplicateItem := func(token string) bool {
+		appended := e.appendItems([]string{keyedItem("t", "k", "1")}, token).wantStatus(200)
+		return decodeBody[openapi.AppendsResponse](appended).Appends[0].Duplicate
+	}
+
+	e.doJSON("POST", keyedBatchPath, batchOfValue("1"), shop, "Idempotency-Key: k").wantStatus(200)
+
+	expectEqual(t, true, isDuplicateItem(shop))
+	expectEqual(t, false, isDuplicateItem(tenant))
+	expectEqual(t, true, isDuplicateItem(tenant))
+}
+
+// To find the first stored record of a request with duplicates, the server looks up the request's keys.
+func TestFirstStoredRecordIsFoundAmongTheTopicsKeys(t *testing.T) {
+	t.Parallel()
+	e := newAuthEnv(t)
+	e.env = e.unchecked()
+	e.doJSON("PUT", "/topics/t", fmt.Sprintf(`{"partitions":%d}`, spreadPartitions), e.root).wantStatus(201)
+	shop := e.tokenWithTopicKeys(t, "shop", "produce")
+	known := orderLine(1, "anna")
+	e.do("POST", keyFromCustomerPath, known, contentTypeNDJSON, shop).wantStatus(200)
+
+	body := known + orderLine(2, "ben") + orderLine(3, "anna")
+	appended := e.do("POST", keyFromCustomerPath, body, contentTypeNDJSON, shop).wantStatus(200)
+
+	expectEqual(t, keyPartition("ben"), decodeBody[openapi.AppendRecordResponse](appended).Partition)
+}
+
 func TestLookupsSearchTheKeysThatTheCallerMeans(t *testing.T) {
 	t.Parallel()
 	e := newAuthEnv(t)
