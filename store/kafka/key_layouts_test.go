@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -49,5 +50,28 @@ func TestExpiredKeyStaysInTheRequestedPartition(t *testing.T) {
 		if got := list.partitionOf(producerID, 1, time.Hour); got != want {
 			t.Errorf("key %d goes to partition %d, want %d", producerID, got, want)
 		}
+	}
+}
+
+// Other gateways may still store keys with the old number of partitions after the first listing.
+func TestKeysAreListedAgainAfterTheTopicHasGrown(t *testing.T) {
+	for _, c := range []struct {
+		listedAfter, age time.Duration
+		wantCurrent      bool
+	}{
+		{0, relistAfter[0], false},
+		{relistAfter[0], relistAfter[0], true},
+		{relistAfter[0], relistAfter[1], false},
+		{relistAfter[1], time.Hour, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			grown := grownTopic{noticedAt: time.Now()}
+			grown.list.Store(&keyList{requestedAt: grown.noticedAt.Add(c.listedAfter)})
+			time.Sleep(c.age)
+
+			if got := grown.currentList() != nil; got != c.wantCurrent {
+				t.Errorf("a list from after %s is current after %s: %t, want %t", c.listedAfter, c.age, got, c.wantCurrent)
+			}
+		})
 	}
 }

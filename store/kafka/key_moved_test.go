@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/kafka"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 func addPartitions(t *testing.T, s *kafka.Store, topic string, total int) {
@@ -93,6 +94,35 @@ func TestKeyInAnEarlierPartitionIsComparedAndLocated(t *testing.T) {
 	}
 	if ack, err := appendWithKey(t, s, added, "new", "x"); err != nil || ack.Duplicate || ack.Partition != nil {
 		t.Errorf("a new key got %+v, %v; want it stored in the requested partition", ack, err)
+	}
+}
+
+func TestKeyInAnEarlierPartitionIsFoundForItsOwner(t *testing.T) {
+	t.Parallel()
+	s := open(t)
+	topic := createTopic(t, s, 1)
+	commit := func(u store.Unit, partition int) store.Ack {
+		t.Helper()
+		u.Key = &store.Key{Text: "key"}
+		u.Appends = []store.Append{{Partition: store.Partition{Topic: topic, Number: partition}, Batch: storetest.Texts("x")}}
+		acks, err := s.Commit(t.Context(), u)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return acks[0]
+	}
+
+	commit(store.Unit{Principal: "shop", TopicKeys: true}, 0)
+	commit(store.Unit{Principal: "tenant"}, 0)
+	addPartitions(t, s, topic, 2)
+
+	for _, u := range []store.Unit{{Principal: "backfill", TopicKeys: true}, {Principal: "tenant"}} {
+		if ack := commit(u, 1); !ack.Duplicate {
+			t.Errorf("the retry of %s got %+v, want a duplicate", u.Principal, ack)
+		}
+	}
+	if ack := commit(store.Unit{Principal: "another tenant"}, 1); ack.Duplicate || ack.Partition != nil {
+		t.Errorf("another tenant's key got %+v, want it stored in the requested partition", ack)
 	}
 }
 

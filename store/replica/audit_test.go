@@ -235,3 +235,23 @@ func TestBaseFromJustBeforeAPowerCutBlocksNeitherCleanUpNorRestores(t *testing.T
 		})
 	}
 }
+
+func TestRestoreToAnEarlierTimeSkipsADamagedBase(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, w *world) {
+		n := w.writer(func(_ *node, o *Options) { o.logBytesPerBase = 100 * objectOverheadBytes })
+		n.add("a")
+		for len(w.names(basePrefix)) < 2 {
+			time.Sleep(time.Second)
+		}
+		time.Sleep(12 * time.Second)
+		beforeOutage := time.Now()
+		time.Sleep(time.Second)
+
+		n.duringOutage(time.Minute, "b", func() { w.zero(w.names(basePrefix)[1]) })
+		time.Sleep(time.Minute)
+
+		w.wantRestoredAt(t, beforeOutage, "a")
+		w.wantRestored(t, "a", "b")
+	})
+}
