@@ -41,7 +41,8 @@ func (c *serveCmd) refuseLostTokens(control *access.Control, settings []store.Se
 		return nil
 	}
 	return &cli.UsageError{Err: fmt.Errorf("this store has had tokens, but %s is missing: restore that file, "+
-		"name it with --access-file, or make new tokens with oncelog token create; "+
+		"name it with --access-file, or make new tokens with oncelog token create, "+
+		"with their old --name, and with --own-keys if they had it or were made before 0.26; "+
 		"to serve without access control, say --insecure", c.tokenFilePath(c.Data))}
 }
 
