@@ -110,6 +110,7 @@ func Run(t *testing.T, f Factory) {
 		{"Done", testOutOfOrderCompletion},
 		{"KeepAndAfter", testLeaseExclusionAndConditionalCommits},
 		{"Release", testReleaseByGeneration},
+		{"Offers", testOffers},
 		{"Abandoned", testAbandonedPartitions},
 		{"Past", testProcessedOffsetHistory},
 		{"Settings", testSettings},
