@@ -38,5 +38,6 @@ func toAppendResponse(p store.Partition, a *store.Ack) openapi.AppendResponse {
 		Duplicate:    a.Duplicate,
 		AppendedAt:   codec.TimeOrNil(a.AppendedAt),
 		KeyExpiresAt: codec.TimeOrNil(a.KeyExpiresAt),
+		Uncompared:   int64(a.Uncompared),
 	}
 }

@@ -16,7 +16,7 @@ func TestAckEncodersAgree(t *testing.T) {
 	t.Parallel()
 	p, at := store.Partition{Topic: "orders", Number: 2}, time.UnixMilli(1767323045678)
 	full := store.Ack{
-		BaseOffset: 7, LastOffset: 9, NextSeq: 3, Duplicate: true, Partition: new(5),
+		BaseOffset: 7, LastOffset: 9, NextSeq: 3, Duplicate: true, Partition: new(5), Uncompared: 3,
 		AppendedAt: at, KeyExpiresAt: at.Add(time.Hour),
 	}
 
