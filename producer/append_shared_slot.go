@@ -142,8 +142,9 @@ func (s *appendSlot) endTurn(g *appendGroup) {
 		return
 	}
 
-	// The request belongs to no single caller, and Close must not cut it off.
-	ctx, cancel := context.WithCancel(context.Background())
+	// The request has the values of its first append's context, such as a trace. Neither that caller nor Close may cut
+	// it off.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(appends[0].ctx))
 	s.holder.cancel = cancel
 	go func() {
 		s.send(ctx, appends)

@@ -321,3 +321,58 @@ func TestBurstOnANewProducerSoonShares(t *testing.T) {
 		}
 	})
 }
+
+func TestSharedRequestCarriesTheContextOfItsFirstAppend(t *testing.T) {
+	type traceKey struct{}
+	inWorld(t, func(t *testing.T, w *world) {
+		traces := make(chan any, 10)
+		tracer := roundTrip(func(r *http.Request) (*http.Response, error) {
+			if trace := r.Context().Value(traceKey{}); trace != nil {
+				traces <- trace
+			}
+			return w.RoundTrip(r)
+		})
+		p := w.sharingProducer(producer.WithTransport(combinetest.Transport{RoundTripper: tracer}))
+
+		var calls []*appendCall
+		for _, value := range []string{"lone", "first", "second"} {
+			calls = append(calls, p.startOne(context.WithValue(t.Context(), traceKey{}, value), value, value))
+		}
+		p.wantStored(calls)
+
+		if len(traces) != 2 || <-traces != "lone" || <-traces != "first" {
+			t.Error("want one request with the trace of the lone append, and one with that of the first that shares")
+		}
+	})
+}
+
+func TestRepeatFromAnotherPartitionMakesNoOtherAppendADuplicate(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.sharingProducer()
+		must[producer.Ack](t)(p.Append(t.Context(), recTo(1, "repeat"), "repeat"))
+
+		calls := p.start("lone", "x", "repeat", "y")
+
+		for i, call := range calls {
+			if <-call.done; call.err != nil || call.ack.Duplicate != (i == 2) {
+				t.Errorf("call %d got %+v and %v, want only the repeat to be a duplicate", i, call.ack, call.err)
+			}
+		}
+		w.wantCount("combined", 1)
+	})
+}
+
+func TestShortOutageFailsNoAppendOfABurst(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.sharingProducer(producer.WithDeliveryTimeout(3 * time.Second))
+		outageEnd := time.Now().Add(time.Second)
+		w.setFaults(func(r request) fault {
+			if r.At.Before(outageEnd) {
+				return fault{code: producer.CodeNotReady, retryAfter: "1"}
+			}
+			return fault{}
+		})
+
+		p.wantStored(p.start(numberedValues(1200)...))
+	})
+}

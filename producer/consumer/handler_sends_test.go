@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/producer/consumer"
 )
@@ -193,5 +194,44 @@ func TestCloseDoesNotReportTheSendsOfAFailedCall(t *testing.T) {
 			t.Errorf("the worker has ended with %v, want unknown-topic", err)
 		}
 		v.must(p.Close(t.Context()))
+	})
+}
+
+func TestWorkerDoesNotWaitOutTheLingerOfItsHandlersSends(t *testing.T) {
+	forEachRetryingWorker(t, 3, func(_ *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		v.send(0, keys(200, 200)...)
+		p := v.newProducer(producer.WithLinger(time.Minute))
+
+		w := start(func(ctx context.Context, _ producer.Stored) error {
+			p.Send(ctx, validResult)
+			return nil
+		})
+
+		time.Sleep(10 * time.Second)
+		v.wantCommitted(200)
+		_ = w.stop()
+	})
+}
+
+func TestRefusedSendRepeatsNoOtherCall(t *testing.T) {
+	forEachRetryingWorker(t, 2, func(_ *testing.T, v *virtualServer, start func(recordHandler) runningWorker) {
+		_, _, err := v.PutTopic(v.t.Context(), "results", openapi.PutTopicRequest{})
+		v.must(err)
+		v.send(0, keys(100, 100)...)
+		v.close()
+		p := v.newProducer()
+
+		w := start(func(ctx context.Context, r producer.Stored) error {
+			result := resultFor("results")
+			if r.Offset%20 == 3 {
+				result.Value = oversizedResult.Value
+			}
+			p.Send(ctx, result)
+			return nil
+		})
+
+		v.must(<-w.ended)
+		v.wantRecords("results", 95)
+		v.wantRecords("failed", 5)
 	})
 }
