@@ -25,6 +25,7 @@ import (
 
 const (
 	leasePrefix, leaseSuffix = "oncelog-", ".lease"
+	storeFileName            = "oncelog.db"
 	// leaseInterval is how often a process renews its lease file and looks for others.
 	leaseInterval = 500 * time.Millisecond
 	// leaseAnswerTime is how long a new process waits for the lease file of one for which the directory is local.
@@ -43,7 +44,8 @@ type directoryLease struct {
 	// isPermanent says that the lease file is kept even while there is no other. That is also needed on a local file
 	// system once another's lease has expired, because its owner may only be paused, and must find a successor.
 	isPermanent bool
-	renewals    uint64 // 0 while the lease file does not exist
+	renewals    uint64    // 0 while the lease file does not exist
+	renewedAt   time.Time // by the wall clock, which also counts the time that the machine was asleep
 }
 
 // LeaseDirectory keeps other processes out of a data directory where file locks cannot, until release is called. It
@@ -151,30 +153,57 @@ func (l *directoryLease) keep(stop <-chan struct{}, onLost func(error)) {
 			return
 		}
 
-		others, _ := l.readOthers()
-		switch {
-		case len(others) > 0 && l.wasFileRemoved():
-			onLost(fmt.Errorf("another oncelog process has taken over the data directory %s, "+
-				"because this one did not renew its lease for %s", l.dir, leaseExpiry))
-			return
-		case len(others) > 0 || l.isPermanent:
+		if l.wasFileRemoved() {
+			if l.mayHaveSuccessor() {
+				onLost(fmt.Errorf("the lease on the data directory %s is lost, because its file is gone; another oncelog "+
+					"process deletes it and takes over if this one is paused for %s", l.dir, leaseExpiry))
+				return
+			}
+			l.renewals = 0
+		}
+
+		if others, _ := l.readOthers(); len(others) > 0 || l.isPermanent {
 			_ = l.renew()
-		default:
+		} else {
 			l.removeFile()
 		}
 	}
+}
+
+// mayHaveSuccessor reports whether the lease file may have been removed by a process that took over, even one that
+// has stopped since. Otherwise the store was deleted too, and this process must keep running, because its open files
+// are the last copy.
+func (l *directoryLease) mayHaveSuccessor() bool {
+	if time.Since(l.renewedAt) < leaseExpiry {
+		// The lease cannot have expired, unless the clock stood still. Let an rm -r that is under way reach the store.
+		time.Sleep(leaseInterval)
+		return l.hasStore()
+	}
+
+	others, _ := l.readOthers()
+	return len(others) > 0 || l.hasStore()
+}
+
+func (l *directoryLease) hasStore() bool {
+	_, err := os.Stat(filepath.Join(l.dir, storeFileName))
+	return err == nil
 }
 
 func (l *directoryLease) path() string { return filepath.Join(l.dir, l.name) }
 
 // renew changes the content of the lease file. It closes the file each time, because NFS sends a write only then.
 func (l *directoryLease) renew() error {
-	f, err := os.OpenFile(l.path(), os.O_WRONLY|os.O_CREATE, 0o644) // other users' processes must read it
+	flags := os.O_WRONLY
+	if l.renewals == 0 {
+		flags |= os.O_CREATE // only now, because creating the file again would hide that a successor has removed it
+	}
+	f, err := os.OpenFile(l.path(), flags, 0o644) // other users' processes must read it
 	if err != nil {
 		return err
 	}
 
 	l.renewals++
+	l.renewedAt = time.Now().Round(0)
 	_, err = f.Write(binary.BigEndian.AppendUint64(nil, l.renewals))
 	return errors.Join(err, f.Close())
 }
