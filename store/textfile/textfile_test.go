@@ -77,7 +77,7 @@ func TestBinaryFilesAreRefused(t *testing.T) {
 		"UTF-32":             "\xff\xfe\x00\x00a\x00\x00\x00",
 		"unmarked UTF-16":    encodeUTF16("text\n", binary.LittleEndian),
 	} {
-		got, err := io.ReadAll(textfile.NewReader(strings.NewReader(data)))
+		got, err := textfile.Clean([]byte(data))
 		if len(got) > 0 || !errors.Is(err, textfile.ErrNotText) {
 			t.Errorf("%s: got %q, %v; want only ErrNotText", name, got, err)
 		}
@@ -105,7 +105,7 @@ func TestReadSecret(t *testing.T) {
 // The pipe stays open, so a reader that wants more than the line never returns.
 func TestReaderDoesNotWaitForTheNextLine(t *testing.T) {
 	t.Parallel()
-	for data, want := range map[string]string{"ok\n": "ok\n", "\xff\xfea\x00\n\x00": "a\n"} {
+	for data, want := range map[string]string{"\n": "\n", "a\n": "a\n", "\xff\xfea\x00\n\x00": "a\n"} {
 		r, w := io.Pipe()
 		go func() { _, _ = io.WriteString(w, data) }()
 		if got, err := bufio.NewReader(textfile.NewReader(r)).ReadString('\n'); err != nil || got != want {

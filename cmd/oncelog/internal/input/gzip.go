@@ -22,8 +22,7 @@ type gzipReader struct {
 func (r *gzipReader) Read(p []byte) (n int, err error) {
 	if !r.isOpen {
 		r.isOpen = true
-		// An error from Peek can be ignored, because the next read returns it again.
-		if head, _ := r.in.Peek(len(gzipMagic)); string(head) == gzipMagic {
+		if beginsWith(r.in, gzipMagic) {
 			r.unpacked, r.err = gzip.NewReader(r.in)
 		}
 	}
@@ -41,4 +40,15 @@ func (r *gzipReader) Read(p []byte) (n int, err error) {
 		err = fmt.Errorf("gzip data is damaged or cut off: %w", err)
 	}
 	return n, err
+}
+
+// beginsWith reports whether prefix comes next in the input. It waits for a byte only if the earlier ones match.
+func beginsWith(in *bufio.Reader, prefix string) bool {
+	for n := 1; n <= len(prefix); n++ {
+		// An error from Peek can be ignored, because the next read returns it again.
+		if head, _ := in.Peek(n); string(head) != prefix[:n] {
+			return false
+		}
+	}
+	return true
 }

@@ -100,12 +100,9 @@ func (v *jsonValueReader) skipToNextValue() error {
 // skipSpace reads the next byte that is neither white space nor part of a byte order mark.
 func (v *jsonValueReader) skipSpace() (byte, error) {
 	for {
-		// Skip a byte order mark. A Peek error can be ignored, because the next readByte call reports it.
-		if head, _ := v.in.Peek(1); string(head) == textfile.BOM[:1] {
-			if head, _ = v.in.Peek(len(textfile.BOM)); string(head) == textfile.BOM {
-				_, _ = v.in.Discard(len(head)) // cannot fail, because Peek has already buffered these bytes
-				continue
-			}
+		if beginsWith(v.in, textfile.BOM) {
+			_, _ = v.in.Discard(len(textfile.BOM)) // cannot fail, because these bytes are buffered
+			continue
 		}
 		if c, err := v.readByte(); err != nil || !isSpace(c) {
 			return c, err

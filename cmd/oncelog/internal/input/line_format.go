@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -42,12 +40,10 @@ func initialLineFormat(o Options) lineFormat {
 // isStorableJSON is the result of [isJSON] for the value. The caller prefixes the error with a position.
 func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
 	if err := rd.checkLineFormat(bytes.TrimSpace(r.Value), isStorableJSON); err != nil {
-		isStored := rd.returned+int64(len(rd.pending)) < rd.opts.StoredRecords
-		if !isStored {
+		if !rd.isStored() {
 			return err
 		}
 
-		// An earlier run has accepted this line. Stopping here would leave that import unable to resume.
 		rd.lineFormat = mixedLines
 		rd.checker.warnOfMixedImport(rd.at)
 	}
@@ -58,12 +54,16 @@ func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
 	return nil
 }
 
-// checkLineFormat lets the first value that is not blank decide the format, and checks later ones against it.
+// checkLineFormat lets the first value decide the format, and checks later ones against it. It passes over lines that
+// are blank, or were damaged by a power cut.
 func (rd *Reader) checkLineFormat(value []byte, isStorableJSON bool) error {
-	if len(value) == 0 {
+	if len(value) == 0 || rd.hasZeroRun {
 		return nil
 	}
-	isValidJSON := isStorableJSON || string(value) == "null"
+
+	// Valid JSON that is not storable, such as an object with a repeated name, is stored as text.
+	needsJSON := rd.lineFormat == undecidedLines || rd.lineFormat == jsonLines
+	isValidJSON := isStorableJSON || needsJSON && utf8.Valid(value) && SyntaxFault(value) == nil
 
 	switch {
 	case rd.lineFormat == undecidedLines && isValidJSON:
@@ -90,20 +90,12 @@ func beginsLikeJSONRecord(line []byte) bool {
 	return line[0] == '{' || isSeveralValues || arrayOfObjects.Match(line) || startsMultilineJSON(line)
 }
 
-// explainInvalidJSON says why a value cannot be stored as JSON.
+// explainInvalidJSON says why a value is not JSON.
 func explainInvalidJSON(value []byte) error {
 	if !utf8.Valid(value) {
 		return errors.New("it is not UTF-8; " + convertToUTF8Hint)
 	}
-	if fault := SyntaxFault(value); fault != nil {
-		return fault
-	}
-
-	_, err := jsontext.NewDecoder(bytes.NewBuffer(value)).ReadValue()
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
-		return fmt.Errorf("at %.100s: %w", syntax.JSONPointer, syntax.Err) // such as a name that an object has twice
-	}
-	return errors.New("it is nested too deeply")
+	return SyntaxFault(value)
 }
 
 // invalidJSONHint names the --input that accepts a line that is not one JSON value.
