@@ -57,6 +57,9 @@ type RecordList struct {
 	EarliestOffset int64 `json:"earliestOffset" validate:"required" example:"0"`
 	// True if the topic is closed to appends and the read reached the end of the partition; otherwise absent.
 	Closed bool `json:"closed,omitzero"`
+	// How many dead letters an admin's search has left out without searching the response in them, because that was
+	// encrypted with another secret key. Absent if there are none.
+	Undecrypted int64 `json:"undecrypted,omitzero"`
 	// The cursor for the next read. It is sent in the Next-Cursor response header.
 	Cursor string `json:"-"`
 	// The number of records scanned by a read that filters with the `key`, `where` or `contains` parameter. It

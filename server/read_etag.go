@@ -11,8 +11,13 @@ import (
 // recordsETag returns the ETag of a response with the records in the offset range [from, end). The tag ignores
 // highWatermark and earliestOffset, so those fields may be stale in a cached JSON response.
 func recordsETag(recs *store.Records, q readRequest, from, end int64) string {
+	// The same search can give an admin another response than it gives other callers.
+	variant := string(q.values)
+	if q.decrypt != nil {
+		variant += "-decrypted"
+	}
 	return fmt.Sprintf(`"%s-%d-%d-%d-%08x-%s-%s"`,
-		recs.Bounds.TopicID, q.partition.Number, from, end, checksumBatches(recs, end), q.media, q.values)
+		recs.Bounds.TopicID, q.partition.Number, from, end, checksumBatches(recs, end), q.media, variant)
 }
 
 // checksumBatches returns a checksum of the CRCs and arrival times of the batches that start before end. After

@@ -3,8 +3,10 @@ package server
 import (
 	"strings"
 
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/match"
 	"github.com/oncelog/oncelog/server/search"
+	"github.com/oncelog/oncelog/store/batch"
 )
 
 // maxSearchTextBytes limits the length of the search string in the "where" and "contains" query parameters.
@@ -58,6 +60,18 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 		f.Contains = search.New(contained)
 	}
 	return f
+}
+
+// decryptSearchOfAdmin makes an admin's filtered read search and return the responses in dead letters as plain text,
+// so that oncelog erase finds a person whom only a response names. Other reads return records as they are stored, so
+// that a copy, a relay or a worker never passes the plain text on.
+func (s *Server) decryptSearchOfAdmin(caller *access.Caller, q *readRequest) {
+	if q.filter == nil || caller.May(access.Admin) != nil {
+		return
+	}
+
+	isAdmin := func(topic string) bool { return caller.MayTopic(access.Admin, topic) == nil }
+	q.decrypt = func(r *batch.Record) bool { return s.options.SecretKey.DecryptResponse(r, isAdmin) }
 }
 
 // findUnsupportedOperator returns the comparison operator, such as >=, around the first equals sign of a condition,

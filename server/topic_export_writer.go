@@ -27,6 +27,8 @@ func (s *Server) serveExport(
 	if err != nil {
 		return err
 	}
+	s.decryptSearchOfAdmin(x.Caller, &q.readRequest)
+
 	for _, c := range []*codec.Cursor{q.cursor, q.until} {
 		if err := s.detectDataRollbackForReader(r.Context(), x.Caller, st, q.partition.Topic, c); err != nil {
 			return stripOffsetRangeFromError(err)

@@ -167,6 +167,7 @@ func (s *Service) startWorker(name push.Name, owner string, target *push.Target)
 			isOwn := strings.HasPrefix(holder, s.member+"-")
 			return isOwn || !s.traits.SharedByServers || !strings.HasPrefix(holder, memberPrefix+"-")
 		},
+		EncryptResponse: func(response string) string { return s.opts.Key.encryptResponse(name.Topic, response) },
 		OnAttempt: func(a *push.Attempt) {
 			w.recordAttempt(a)
 			if a.GivenUp {

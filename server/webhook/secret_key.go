@@ -26,8 +26,8 @@ const KeyFile = "secret.key"
 
 const minKeyBytes = 32
 
-// Key is the server's secret key. It encrypts the secrets of webhook sources and push subscriptions with
-// AES-256-GCM. With a nil Key, encryption and decryption always fail.
+// Key is the server's secret key. It encrypts the secrets of webhook sources and push subscriptions, and the
+// responses in dead letters, with AES-256-GCM. With a nil Key, encryption and decryption always fail.
 type Key struct {
 	fileToCreate string // path of the key file to generate on first use; empty if the key was already loaded
 

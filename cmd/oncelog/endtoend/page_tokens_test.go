@@ -48,17 +48,19 @@ func TestPageClosesItsQuestionAtARevocation(t *testing.T) {
 	p.waitUntil(`!document.querySelector("dialog")`)
 }
 
-func TestPageSaysWhoSeesATargetsResponse(t *testing.T) {
+func TestPageShowsATargetsResponseOnlyToAnAdmin(t *testing.T) {
 	g, p, _ := startIncident(t, 1)
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
-	p.waitForMainText("Anybody who may read that topic also sees the responses")
+	p.waitForText("[aria-label='Open dead letters'] samp", "no customer")
 
 	p.click("#sign-out")
 	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
 	p.visit("#/story/payments/0/0", "evt_0 – oncelog")
-	p.waitForMainText("oncelog-answer, where anybody who may read the dead-letter topic can see it")
+	p.waitForMainText("Became a dead letter")
+	p.wantNoMainText("no customer")
 
 	p.visit("#/topics/payments-failed", "payments-failed – oncelog")
 	p.click(".records summary")
-	p.waitForMainText("oncelog-answer: no customer")
+	p.waitForMainText("oncelog-answer: (encrypted; an admin sees it in the consumer's dead letters)")
+	p.wantNoMainText("no customer")
 }

@@ -95,14 +95,16 @@ func NewRecord(stored batch.Record, partition int, offset int64, appendedAt time
 
 // newDeadLetterRecord returns the record to write to the dead-letter topic: the original, with headers that
 // describe its origin and its last failed attempt.
-func (n *Name) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
+func (o *Options) newDeadLetterRecord(r *Record, last *Attempt) batch.Record {
 	headers := letters.Headers{
-		Topic:        n.Topic,
-		Original:     letters.Position{Partition: r.Partition, Offset: r.Offset},
-		Consumer:     n.Consumer,
-		Error:        last.failureCause(),
-		ID:           last.ID,
-		ResponseBody: last.Answer,
+		Topic:    o.Topic,
+		Original: letters.Position{Partition: r.Partition, Offset: r.Offset},
+		Consumer: o.Consumer,
+		Error:    last.failureCause(),
+		ID:       last.ID,
+	}
+	if o.EncryptResponse != nil {
+		headers.Response = o.EncryptResponse(last.Answer)
 	}
 	return headers.Wrap(r.Record)
 }

@@ -33,7 +33,18 @@ export function keyText({ key, keyBase64 }) {
  * @returns {string}
  */
 export function headersText({ headers }) {
-  return headers.map(({ name, value }) => `${name === "" ? '""' : name}: ${value === "" ? '""' : value}`).join(" · ");
+  return headers.map((header) => `${header.name === "" ? '""' : header.name}: ${headerValue(header)}`).join(" · ");
+}
+
+/**
+ * @param {{name: string, value: string}} header
+ * @returns {string}
+ */
+function headerValue({ name, value }) {
+  if (name === "oncelog-answer" && value.startsWith("oncelog-encrypted:")) {
+    return "(encrypted; an admin sees it in the consumer's dead letters)";
+  }
+  return value === "" ? '""' : value;
 }
 
 /**

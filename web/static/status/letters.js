@@ -55,7 +55,7 @@ export function letters(topic, consumer, refresh) {
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
     const advice = pushed
-      ? "Anybody who may read that topic also sees the responses below. A resent record keeps its original id."
+      ? "A resent record keeps its original id."
       : "Fix the handler, and then copy the records to the consumer's own retry topic.";
     replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
     replace(retry, !pushed && retrySteps(topic, consumer));

@@ -62,13 +62,11 @@ export function story(topic, position, name, changed) {
   const rows = keyed(list, row);
   const nobody = h("p", { class: "muted none" });
   const hint = needsAdmin("To show other callers' workers, responses from push targets, and the Resend and Erase buttons, the page");
-  const inLetter = h("p", { class: "muted small", id: "story-answer", hidden: true }, "The target's last response is also in the dead letter's header ",
-    h("code", null, "oncelog-answer"), ", where anybody who may read the dead-letter topic can see it.");
   const foot = h("div", { class: "story-foot" },
     h("p", { class: "muted small" }, "Erasing permanently removes this record's key, value and headers."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
     h("p", { class: "story-head" }, name, arrival, link(h("code", null, `${topic}/${partition}`), "topics", topic, partition), ". ", deleted),
-    list, nobody, report, hint, inLetter, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
+    list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
     const [state, sentence, related, answer] = [h("span"), h("span"), h("span"), h("samp")];
@@ -147,7 +145,6 @@ export function story(topic, position, name, changed) {
       : admin ? "No push or consumer reads this topic." : "No push reads this topic.");
     nobody.hidden = now.consumers.length > 0 && hidden === 0;
     hint.hidden = admin;
-    inLetter.hidden = !now.consumers.some((c) => c.push && c.letter !== null);
     element.hidden = false;
     return event;
   }

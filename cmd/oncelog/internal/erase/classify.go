@@ -152,6 +152,8 @@ type Tally struct {
 	// Rulings counts the search results of each kind, such as true matches and matches inside a longer word.
 	Rulings [Matching + 1]int64
 	Samples []string
+	// Undecrypted counts the dead letters whose responses the server could not search, for lack of their secret key.
+	Undecrypted int64
 }
 
 // AnyFound reports whether the server's search returned any record, including false positives that will not be
@@ -163,6 +165,7 @@ const maxSamples = 3
 // merge adds the counts and example matches of another partition of the same topic to t.
 func (t *Tally) merge(next *Tally) {
 	t.Searched += next.Searched
+	t.Undecrypted += next.Undecrypted
 	for v, n := range next.Rulings {
 		t.Rulings[v] += n
 	}
@@ -174,6 +177,7 @@ func (t *Tally) countSearchResults(
 	classifier *matchClassifier, partition int, page *openapi.RecordList,
 ) (toErase []openapi.StoredRecord, err error) {
 	t.Searched += page.Searched
+	t.Undecrypted += page.Undecrypted
 	for i := range page.Records {
 		r := &page.Records[i]
 		var show func(string)

@@ -385,7 +385,7 @@ func (u *indexUpdater) indexIfDeadLetter(partition int, r *pages.Record) error {
 }
 
 func (l *DeadLetter) stringFields() [5]*string {
-	return [5]*string{&l.Topic, &l.Error, &l.Consumer, &l.ID, &l.ResponseBody}
+	return [5]*string{&l.Topic, &l.Error, &l.Consumer, &l.ID, &l.Response}
 }
 
 // estimatedBytes returns roughly how much memory a dead letter takes in an index.
