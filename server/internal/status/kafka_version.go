@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store"
@@ -18,17 +17,10 @@ func kafkaVersionFindings(st store.Engine) []openapi.Finding {
 		return nil
 	}
 
-	f := openapi.Finding{
-		Level:  LevelAttention,
-		Code:   CodeKafkaVersion,
-		Advice: "Use Kafka 4.2. If the brokers have the fix, start the gateways with --kafka-allow-faulty-version.",
-	}
-	shown := faults[0]
-	if i := slices.IndexFunc(faults, func(fault store.BrokerFault) bool { return fault.IsCertain }); i >= 0 {
-		shown, f.Level = faults[i], LevelTrouble
-		f.Advice = "Use Kafka 4.2. Until then, a gateway starts only with --kafka-allow-faulty-version."
-	}
-
-	f.Sentence = fmt.Sprintf("The cluster is not safe: %s.", shown.Description)
-	return []openapi.Finding{f}
+	return []openapi.Finding{{
+		Level:    LevelTrouble,
+		Code:     CodeKafkaVersion,
+		Sentence: fmt.Sprintf("The cluster is not safe: %s.", faults[0].Description),
+		Advice:   "Use Kafka 4.2. Until then, a gateway starts only with --kafka-allow-faulty-version.",
+	}}
 }
