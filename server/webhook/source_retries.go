@@ -5,11 +5,12 @@ import (
 )
 
 // senderRetryPeriods says for how long the sender of a preset retries an event, according to its documentation. The other
-// presets serve many senders, or one that does not wait between its attempts.
+// presets serve senders without a common schedule, or one that does not wait between its attempts.
 var senderRetryPeriods = map[string]time.Duration{
-	"stripe":  3 * 24 * time.Hour,
-	"shopify": 4 * time.Hour,
-	"slack":   6 * time.Minute,
+	"standard": 76 * time.Hour, // the schedule in the specification of Standard Webhooks
+	"stripe":   3 * 24 * time.Hour,
+	"shopify":  4 * time.Hour,
+	"slack":    6 * time.Minute,
 }
 
 // checkRetriesRecognised rejects a preset whose sender retries for longer than a Kafka cluster remembers an event. A source
