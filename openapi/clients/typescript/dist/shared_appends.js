@@ -6,6 +6,7 @@
 import { OncelogError } from "./errors.js";
 import { AppendsRoute } from "./producer/combiner_route.js";
 import { gather } from "./producer/gather.js";
+import { isEdgeFunction } from "./runtime/edge.js";
 import { isProcess } from "./runtime/process.js";
 const maxHoldMs = 5;
 const maxItems = 256;
@@ -18,15 +19,8 @@ const maxRequestSize = 128 << 10;
  */
 const maxAloneDuringDiscovery = 16;
 const maxDiscoveryMs = 1_000;
-/**
- * True where one caller's request may carry the appends of others. An edge function's requests end with the invocation that has made
- * them, even if it imitates a process. In a page, an append that waits would be lost if the user left.
- */
-function runtimeCanShare() {
-    const host = globalThis;
-    const isEdgeFunction = "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
-    return isProcess && !isEdgeFunction;
-}
+/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+const runtimeCanShare = () => isProcess && !isEdgeFunction();
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
  * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
@@ -56,10 +50,12 @@ export class SharedAppends {
         const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
         if (!this.#mayShare || !isFit || this.#isRuledOut())
             return undefined;
-        return new Promise((resolve) => {
+        const started = new Promise((resolve) => {
             if (this.#waiting.push({ append, resolve }) === 1)
                 this.#startSoon();
         });
+        // This callback runs in the caller's asynchronous context, so a shared request carries the trace of its first append.
+        return started.then((turn) => ("members" in turn ? this.#sendGroup(turn) : turn));
     }
     #isRuledOut() {
         return this.#server.takesKeyedItems === false || this.#route.isPaused;
@@ -79,7 +75,7 @@ export class SharedAppends {
                 this.#timer = setTimeout(() => this.#start(), delayMs);
                 return;
             }
-            this.#send(this.#take(canShare ? maxItems : 1));
+            this.#takeSlot(this.#take(canShare ? maxItems : 1));
         }
     }
     /** Returns when the next append may go alone, while the route cannot be used. */
@@ -99,7 +95,7 @@ export class SharedAppends {
         });
         return this.#waiting.splice(0, end < 0 ? Infinity : end);
     }
-    #send(taken) {
+    #takeSlot(members) {
         const slot = { freeAt: performance.now() + maxHoldMs };
         this.#slot = slot;
         this.#inFlight++;
@@ -109,15 +105,15 @@ export class SharedAppends {
             if (this.#waiting.length > 0)
                 this.#startSoon();
         };
-        if (taken.length === 1) {
-            taken[0]?.resolve({ leave });
-            return;
-        }
-        void this.#post(taken.map(({ append }) => append)).then((turns) => {
-            for (const [i, turn] of turns.entries())
-                taken[i]?.resolve(turn);
-            leave();
-        });
+        members[0]?.resolve(members.length === 1 ? { leave } : { members, leave });
+    }
+    /** Sends a shared request, and gives the other appends their turns. Returns the turn of the first. */
+    async #sendGroup({ members, leave }) {
+        const [ownTurn = {}, ...turns] = await this.#post(members.map(({ append }) => append));
+        for (const [i, turn] of turns.entries())
+            members[i + 1]?.resolve(turn);
+        leave();
+        return ownTurn;
     }
     /** Makes one attempt, and returns what it means for each append. It never rejects. */
     async #post(appends) {
@@ -145,11 +141,14 @@ function encodeItem({ record, partition, key }) {
     const target = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
     return `{${target},"idempotencyKey":${JSON.stringify(decoder.decode(key))},"records":[${record.json}]}`;
 }
-/** Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. */
+/**
+ * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
+ * not, because a duplicate names that of its original.
+ */
 function matchAcks(appends, responses) {
     if (!Array.isArray(responses) || responses.length !== appends.length)
         return undefined;
-    const fits = ({ record, partition }, i) => responses[i]?.topic === record.topic && responses[i]?.partition === partition;
+    const fits = ({ record }, i) => responses[i]?.topic === record.topic;
     return appends.every(fits) ? responses.map(ackOf) : undefined;
 }
 export const ackOf = ({ partition, baseOffset, duplicate }) => ({ partition, offset: baseOffset, duplicate });

@@ -7,6 +7,7 @@ import { OncelogError } from "./errors.js";
 import { AppendsRoute } from "./producer/combiner_route.js";
 import { gather } from "./producer/gather.js";
 import type { Ack, Outgoing } from "./record.js";
+import { isEdgeFunction } from "./runtime/edge.js";
 import { isProcess } from "./runtime/process.js";
 import type { FailedAttempt, FenceHeader, Schemas, Server } from "./server.js";
 
@@ -42,18 +43,18 @@ export interface Turn {
 
 interface Waiting {
   append: KeyedAppend;
-  resolve(turn: Turn): void;
+  /** The first append of a shared request gets all of that request's appends instead of a turn, and must send them. */
+  resolve(turn: Turn | Group): void;
 }
 
-/**
- * True where one caller's request may carry the appends of others. An edge function's requests end with the invocation that has made
- * them, even if it imitates a process. In a page, an append that waits would be lost if the user left.
- */
-function runtimeCanShare(): boolean {
-  const host = globalThis as { navigator?: { userAgent?: string } };
-  const isEdgeFunction = "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
-  return isProcess && !isEdgeFunction;
+/** The appends of one shared request. `leave` frees the slot. */
+interface Group {
+  members: Waiting[];
+  leave(): void;
 }
+
+/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+const runtimeCanShare = (): boolean => isProcess && !isEdgeFunction();
 
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
@@ -87,9 +88,11 @@ export class SharedAppends {
     const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
     if (!this.#mayShare || !isFit || this.#isRuledOut()) return undefined;
 
-    return new Promise((resolve) => {
+    const started = new Promise<Turn | Group>((resolve) => {
       if (this.#waiting.push({ append, resolve }) === 1) this.#startSoon();
     });
+    // This callback runs in the caller's asynchronous context, so a shared request carries the trace of its first append.
+    return started.then((turn) => ("members" in turn ? this.#sendGroup(turn) : turn));
   }
 
   #isRuledOut(): boolean {
@@ -113,7 +116,7 @@ export class SharedAppends {
         this.#timer = setTimeout(() => this.#start(), delayMs);
         return;
       }
-      this.#send(this.#take(canShare ? maxItems : 1));
+      this.#takeSlot(this.#take(canShare ? maxItems : 1));
     }
   }
 
@@ -136,7 +139,7 @@ export class SharedAppends {
     return this.#waiting.splice(0, end < 0 ? Infinity : end);
   }
 
-  #send(taken: Waiting[]): void {
+  #takeSlot(members: Waiting[]): void {
     const slot = { freeAt: performance.now() + maxHoldMs };
     this.#slot = slot;
     this.#inFlight++;
@@ -146,15 +149,15 @@ export class SharedAppends {
       if (this.#waiting.length > 0) this.#startSoon();
     };
 
-    if (taken.length === 1) {
-      taken[0]?.resolve({ leave });
-      return;
-    }
+    members[0]?.resolve(members.length === 1 ? { leave } : { members, leave });
+  }
 
-    void this.#post(taken.map(({ append }) => append)).then((turns) => {
-      for (const [i, turn] of turns.entries()) taken[i]?.resolve(turn);
-      leave();
-    });
+  /** Sends a shared request, and gives the other appends their turns. Returns the turn of the first. */
+  async #sendGroup({ members, leave }: Group): Promise<Turn> {
+    const [ownTurn = {}, ...turns] = await this.#post(members.map(({ append }) => append));
+    for (const [i, turn] of turns.entries()) members[i + 1]?.resolve(turn);
+    leave();
+    return ownTurn;
   }
 
   /** Makes one attempt, and returns what it means for each append. It never rejects. */
@@ -185,11 +188,14 @@ function encodeItem({ record, partition, key }: KeyedAppend): string {
   return `{${target},"idempotencyKey":${JSON.stringify(decoder.decode(key))},"records":[${record.json}]}`;
 }
 
-/** Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. */
+/**
+ * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
+ * not, because a duplicate names that of its original.
+ */
 function matchAcks(appends: KeyedAppend[], responses: Schemas["AppendResponse"][] | undefined): Ack[] | undefined {
   if (!Array.isArray(responses) || responses.length !== appends.length) return undefined;
 
-  const fits = ({ record, partition }: KeyedAppend, i: number) => responses[i]?.topic === record.topic && responses[i]?.partition === partition;
+  const fits = ({ record }: KeyedAppend, i: number) => responses[i]?.topic === record.topic;
   return appends.every(fits) ? responses.map(ackOf) : undefined;
 }
 

@@ -1,7 +1,11 @@
 // What the tests of calls and of workers share.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import http from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { after, before, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, type TopicSettings } from "oncelog";
@@ -65,6 +69,34 @@ export const asGateway: typeof fetch = async (to, init) => {
   const response = await fetch(to, init);
   return new Response((await response.text()).replace('"createdAt"', '"other"'), response);
 };
+
+export type ProxiedRequest = { path: string; headers: Headers; body: string };
+
+/** Starts a proxy, and returns its URL. `send` passes a request on to `target`. If `respond` fails, the connection is cut. */
+export async function startProxy(
+  t: TestContext,
+  target: string,
+  respond: (request: ProxiedRequest, send: () => Promise<Response>) => Promise<Response> | Response,
+): Promise<string> {
+  const realFetch = fetch;
+  const proxy = http.createServer(async (request, response) => {
+    try {
+      const { method = "", url: path = "" } = request;
+      const [headers, body] = [new Headers(request.headers as Record<string, string>), await text(request)];
+      headers.set("Accept-Encoding", "identity");
+      const send = () => realFetch(target + path, { method, headers, body: body || null });
+
+      const answer = await respond({ path, headers, body }, send);
+      const content = await answer.text();
+      response.writeHead(answer.status, Object.fromEntries(answer.headers)).end(content);
+    } catch {
+      request.socket.destroy();
+    }
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close().closeAllConnections());
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
 
 /** Expires the state of all producers in some partitions of a topic. */
 export async function expireProducers(url: string, topic: string, ...partitions: number[]): Promise<void> {

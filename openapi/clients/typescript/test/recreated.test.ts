@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Ack, Client } from "oncelog";
-import { harness, quiet, stopClock, until, upTo } from "./harness.js";
+import { gate, harness, quiet, stopClock, until, upTo } from "./harness.js";
 
 const { server, client, topic, values } = harness();
 const autoCreating = harness("--auto-create-topics", "1");
@@ -51,6 +51,28 @@ for (const [method, write] of Object.entries(writes)) {
       await write(log, name, key);
       assert.deepEqual(await sendKeys(log, name), await expected(name));
     }
+  });
+}
+
+for (const [method, write] of Object.entries(writes)) {
+  test(`${method} finds a topic that was created after an earlier call's lookup began`, async () => {
+    const [name, isMissing, released] = [`late-${method}`, gate(), gate()];
+    const holdingRefusals: typeof fetch = async (url, init) => {
+      const response = await fetch(url, init);
+      if (response.ok) return response;
+      isMissing.open();
+      return released.then(() => response);
+    };
+    const log = new Client(server.url, { fetch: holdingRefusals });
+    const early = assert.rejects(write(log, name, "early"), { code: "unknown-topic" });
+    await isMissing;
+    await topic(name);
+
+    const late = [write(log, name, "late"), write(log, name, "later")];
+    released.open();
+
+    await Promise.all([early, ...late]);
+    assert.deepEqual(await values(name), [1, 1]);
   });
 }
 

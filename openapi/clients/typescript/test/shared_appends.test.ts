@@ -1,40 +1,39 @@
 // Concurrent appends share requests, and each still means what it would mean alone.
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client, type ClientOptions, type OncelogError } from "oncelog";
-import { all, gate, harness, ownServer, quiet, stoppable, until, upTo } from "./harness.js";
+import { all, gate, harness, ownServer, quiet, startProxy, stoppable, until, upTo } from "./harness.js";
 
 const { server, topic, values, client } = harness();
-const realFetch = globalThis.fetch;
 
 type Fate = (send: () => Promise<Response>) => Promise<Response>;
 const pass: Fate = (send) => send();
 
-/** Notes the appends that go through the global fetch. A test can replace the fates of the requests. */
-function watchRequests(t: TestContext) {
+/** Starts a proxy that notes the appends. A test can replace the fates of the requests. */
+async function watchRequests(t: TestContext, target = server.url) {
   const line = { shared: [] as string[][], alone: [] as [string, string | null][], onShared: pass, onProbe: pass, onAlone: pass };
-  t.mock.method(globalThis, "fetch", (url: string, init: RequestInit = {}) => {
-    const send = () => realFetch(url, init);
-    const headers = new Headers(init.headers);
-    if (url.endsWith("/batches")) {
+  const url = await startProxy(t, target, ({ path, headers, body }, send) => {
+    if (path.endsWith("/batches")) {
       line.alone.push([String(headers.get("Idempotency-Key")).slice(1, -1), headers.get("Authorization")]);
       return line.onAlone(send);
     }
-    if (!url.endsWith("/appends")) return send();
+    if (path !== "/appends") return send();
 
-    const keys = JSON.parse(String(init.body)).appends.map((item: { idempotencyKey: string }) => item.idempotencyKey);
+    const keys = JSON.parse(body).appends.map((item: { idempotencyKey: string }) => item.idempotencyKey);
     if (keys.length === 0) return line.onProbe(send);
     line.shared.push(keys);
     return line.onShared(send);
   });
-  return line;
+  return Object.assign(line, { url });
 }
 
 /** Returns a client that has found the route, and knows the topic. */
 async function sharingClient(t: TestContext, name: string, options: ClientOptions = {}, url = server.url) {
-  const line = watchRequests(t);
-  const log = new Client(url, { ...quiet, ...options });
+  const line = await watchRequests(t, url);
+  const log = new Client(line.url, { ...quiet, ...options });
   await log.createTopic(name);
   await log.createTopic(`${name}-warm-up`);
   await until(async () => {
@@ -50,10 +49,10 @@ async function sharingClient(t: TestContext, name: string, options: ClientOption
 const errorOf = (call: Promise<unknown>) => call.then(() => assert.fail("the call has succeeded"), (error: OncelogError) => error);
 
 test("a lone caller uses only the route of its partition", async (t) => {
-  const line = watchRequests(t);
+  const line = await watchRequests(t);
   const probe = t.mock.fn(pass);
   line.onProbe = probe;
-  const [name, log] = [await topic("lone"), client()];
+  const [name, log] = [await topic("lone"), new Client(line.url)];
 
   for (const n of upTo(5)) await log.append(name, n);
 
@@ -89,7 +88,7 @@ test("a burst takes few requests", async (t) => {
 
   await Promise.all(upTo(600).map((n) => append(`${n}`)));
 
-  assert.deepEqual(line.shared.map((keys) => keys.length), [256, 256, 88]);
+  assert.deepEqual(line.shared.map((keys) => keys.length).sort(), [256, 256, 88]);
   assert.equal((await values("burst")).length, 600);
 });
 
@@ -104,6 +103,50 @@ test("a refusal fails only its own append, and does not stop the sharing", async
   assert.deepEqual([stored[a.offset ?? -1], b.code, b.outcome, stored[c.offset ?? -1]], ["a", "key-reused", "not-applied", "c"]);
   assert.deepEqual(line.shared, [["a", "b", "c"], ["d", "e"]]);
   assert.deepEqual(line.alone.map(([key]) => key), ["b", "b"]);
+});
+
+test("a retry whose original is in another partition makes no duplicates of its neighbours", async (t) => {
+  const { line, log } = await sharingClient(t, "moved");
+  const name = await topic("moved-original", [], { partitions: 2 });
+  await client().append(name, "b", { idempotencyKey: "b", partition: 1 });
+
+  const acks = await Promise.all(["a", "b", "c"].map((key) => log.append(name, key, { idempotencyKey: key, partition: 0 })));
+
+  assert.deepEqual(acks.map(({ partition, duplicate }) => [partition, duplicate]), [[0, false], [1, true], [0, false]]);
+  assert.deepEqual([line.shared, line.alone], [[["a", "b", "c"]], []]);
+});
+
+test("a short outage fails no append of a burst, and makes no duplicate", async (t) => {
+  const { line, append } = await sharingClient(t, "outage");
+  const problem = { code: "not-ready", outcome: "not-applied", retryable: true };
+  line.onShared = async () => Response.json(problem, { status: 503, headers: { "Retry-After": "1" } });
+
+  const acks = await Promise.all(upTo(600).map((n) => append(`${n}`)));
+
+  assert.deepEqual([acks.filter(({ duplicate }) => duplicate), (await values("outage")).length], [[], 600]);
+});
+
+test("a request carries the asynchronous context of its first append", async (t) => {
+  const { line, append } = await sharingClient(t, "traced");
+  const trace = new AsyncLocalStorage<string>();
+  const traces: unknown[] = [];
+  const noteTrace = (message: unknown) => {
+    const { origin, method } = Object(message).request;
+    if (origin === line.url && method === "POST") traces.push(trace.getStore());
+  };
+  subscribe("undici:request:create", noteTrace);
+  t.after(() => unsubscribe("undici:request:create", noteTrace));
+
+  await Promise.all(upTo(8).map(async (caller) => {
+    for (const n of upTo(20)) {
+      await trace.run(`${caller}-${n}`, append, `${caller}-${n}`);
+      for (const _ of upTo(caller % 3)) await nextTurn();
+    }
+  }));
+  await Promise.all(upTo(300).map((n) => trace.run(`${n}`, append, `${n}`)));
+
+  const firstKeys = [...line.shared, ...line.alone].map(([key]) => key);
+  assert.deepEqual(traces.sort(), firstKeys.sort());
 });
 
 test("the shared appends of a replaced producer are fenced", async (t) => {
@@ -177,15 +220,15 @@ test("a worker waits for the shared appends that its handler has not awaited", a
   await values(input);
 
   assert.equal(hasEnded, false);
-  assert.doesNotMatch(await (await realFetch(`${server.url}/topics/input/consumers/worker`)).text(), /"lag":0/);
+  assert.doesNotMatch(await (await fetch(`${server.url}/topics/input/consumers/worker`)).text(), /"lag":0/);
   released.open();
   await worker;
   assert.equal((await values("results")).length, 2);
 });
 
 test("behind a proxy that blocks the route, appends go alone, and at most 256 at once", async (t) => {
-  const line = watchRequests(t);
-  const [name, log, released] = [await topic("blocked"), client(), gate()];
+  const line = await watchRequests(t);
+  const [name, log, released] = [await topic("blocked"), new Client(line.url), gate()];
   line.onProbe = async () => new Response("blocked", { status: 403 });
   await log.append(name, "first");
   line.alone.length = 0;
@@ -204,7 +247,7 @@ test("a fixed token shares, and a token function gives each append the token of 
   const { url, prepared: tokens } = await ownServer(t, [], (own) => [own.token("admin"), own.token("produce")]);
   const { line, log: admin } = await sharingClient(t, "tokens", { token: tokens[0] }, url);
   const caller = new AsyncLocalStorage<number>();
-  const log = new Client(url, { token: () => tokens[(caller.getStore() ?? 0) % 2] });
+  const log = new Client(line.url, { token: () => tokens[(caller.getStore() ?? 0) % 2] });
 
   await Promise.all(upTo(40).map((n) => caller.run(n, () => log.append("tokens", n, { idempotencyKey: `${n}` }))));
 
@@ -213,13 +256,34 @@ test("a fixed token shares, and a token function gives each append the token of 
 });
 
 test("an edge function that imitates a process does not share", async (t) => {
-  const line = watchRequests(t);
+  const line = await watchRequests(t);
   const name = await topic("edge");
   Object.assign(globalThis, { EdgeRuntime: "edge-runtime" });
   t.after(() => Reflect.deleteProperty(globalThis, "EdgeRuntime"));
-  const log = client();
+  const log = new Client(line.url);
 
   for (const _ of upTo(3)) await Promise.all(upTo(20).map((n) => log.append(name, n)));
 
   assert.equal(line.alone.length, 60);
+});
+
+test("in an edge function, the writes that earlier invocations have abandoned hold up no others", { timeout: 60_000 }, async (t) => {
+  Object.assign(globalThis, { EdgeRuntime: "edge-runtime" });
+  t.after(() => Reflect.deleteProperty(globalThis, "EdgeRuntime"));
+  let abandoned = 0;
+  const abandoning: typeof fetch = (url, init) => {
+    if (!String(init?.body).includes("abandoned")) return fetch(url, init);
+    abandoned++;
+    return new Promise(() => {});
+  };
+  const [name, log, padding] = [await topic("kept"), new Client(server.url, { fetch: abandoning }), "x".repeat(4_000)];
+  await log.append(name, "first");
+
+  t.mock.timers.enable({ apis: ["setTimeout"] }); // the timers of an invocation end with it
+  for (const _ of upTo(300)) void log.append(name, `abandoned ${padding}`);
+  await nextTurn();
+  t.mock.timers.reset();
+
+  assert.equal(abandoned, 300);
+  assert.equal((await log.append(name, padding)).offset, 1);
 });

@@ -105,3 +105,15 @@ test("a consumer is marked as scheduled", async () => {
   assert.equal((await log.setScheduled(name, "c", true)).scheduled, true);
   assert.ok(!(await log.setScheduled(name, "c", false)).scheduled);
 });
+
+test("a refused send repeats only the call that has made it", async (t) => {
+  t.mock.method(console, "warn", () => {});
+  const [log, name] = [client(), await topic("refused-send", upTo(20))];
+  const [results, closed, deadLetterTopic] = [await topic("refused-send-results"), await topic("refused-send-closed"), await topic("refused-send-dead")];
+  for (const each of [name, closed]) await log.closeTopic(each);
+
+  const options = { ...stoppable(), deadLetterTopic, maxAttempts: 2, retryDelayMs: 1 };
+  await log.work(name, "c", ({ value }) => log.send(value === 3 ? closed : results, value), options);
+
+  assert.deepEqual([await values(results), await values(deadLetterTopic)], [upTo(20).filter((n) => n !== 3), [3]]);
+});

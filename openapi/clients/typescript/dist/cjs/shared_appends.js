@@ -9,6 +9,7 @@ exports.ackOf = exports.SharedAppends = void 0;
 const errors_js_1 = require("./errors.js");
 const combiner_route_js_1 = require("./producer/combiner_route.js");
 const gather_js_1 = require("./producer/gather.js");
+const edge_js_1 = require("./runtime/edge.js");
 const process_js_1 = require("./runtime/process.js");
 const maxHoldMs = 5;
 const maxItems = 256;
@@ -21,15 +22,8 @@ const maxRequestSize = 128 << 10;
  */
 const maxAloneDuringDiscovery = 16;
 const maxDiscoveryMs = 1_000;
-/**
- * True where one caller's request may carry the appends of others. An edge function's requests end with the invocation that has made
- * them, even if it imitates a process. In a page, an append that waits would be lost if the user left.
- */
-function runtimeCanShare() {
-    const host = globalThis;
-    const isEdgeFunction = "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
-    return process_js_1.isProcess && !isEdgeFunction;
-}
+/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+const runtimeCanShare = () => process_js_1.isProcess && !(0, edge_js_1.isEdgeFunction)();
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
  * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
@@ -59,10 +53,12 @@ class SharedAppends {
         const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
         if (!this.#mayShare || !isFit || this.#isRuledOut())
             return undefined;
-        return new Promise((resolve) => {
+        const started = new Promise((resolve) => {
             if (this.#waiting.push({ append, resolve }) === 1)
                 this.#startSoon();
         });
+        // This callback runs in the caller's asynchronous context, so a shared request carries the trace of its first append.
+        return started.then((turn) => ("members" in turn ? this.#sendGroup(turn) : turn));
     }
     #isRuledOut() {
         return this.#server.takesKeyedItems === false || this.#route.isPaused;
@@ -82,7 +78,7 @@ class SharedAppends {
                 this.#timer = setTimeout(() => this.#start(), delayMs);
                 return;
             }
-            this.#send(this.#take(canShare ? maxItems : 1));
+            this.#takeSlot(this.#take(canShare ? maxItems : 1));
         }
     }
     /** Returns when the next append may go alone, while the route cannot be used. */
@@ -102,7 +98,7 @@ class SharedAppends {
         });
         return this.#waiting.splice(0, end < 0 ? Infinity : end);
     }
-    #send(taken) {
+    #takeSlot(members) {
         const slot = { freeAt: performance.now() + maxHoldMs };
         this.#slot = slot;
         this.#inFlight++;
@@ -112,15 +108,15 @@ class SharedAppends {
             if (this.#waiting.length > 0)
                 this.#startSoon();
         };
-        if (taken.length === 1) {
-            taken[0]?.resolve({ leave });
-            return;
-        }
-        void this.#post(taken.map(({ append }) => append)).then((turns) => {
-            for (const [i, turn] of turns.entries())
-                taken[i]?.resolve(turn);
-            leave();
-        });
+        members[0]?.resolve(members.length === 1 ? { leave } : { members, leave });
+    }
+    /** Sends a shared request, and gives the other appends their turns. Returns the turn of the first. */
+    async #sendGroup({ members, leave }) {
+        const [ownTurn = {}, ...turns] = await this.#post(members.map(({ append }) => append));
+        for (const [i, turn] of turns.entries())
+            members[i + 1]?.resolve(turn);
+        leave();
+        return ownTurn;
     }
     /** Makes one attempt, and returns what it means for each append. It never rejects. */
     async #post(appends) {
@@ -149,11 +145,14 @@ function encodeItem({ record, partition, key }) {
     const target = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
     return `{${target},"idempotencyKey":${JSON.stringify(decoder.decode(key))},"records":[${record.json}]}`;
 }
-/** Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. */
+/**
+ * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
+ * not, because a duplicate names that of its original.
+ */
 function matchAcks(appends, responses) {
     if (!Array.isArray(responses) || responses.length !== appends.length)
         return undefined;
-    const fits = ({ record, partition }, i) => responses[i]?.topic === record.topic && responses[i]?.partition === partition;
+    const fits = ({ record }, i) => responses[i]?.topic === record.topic;
     return appends.every(fits) ? responses.map(exports.ackOf) : undefined;
 }
 const ackOf = ({ partition, baseOffset, duplicate }) => ({ partition, offset: baseOffset, duplicate });

@@ -52,6 +52,14 @@ class Topics {
      * is down.
      */
     get(topic, { signal, deadline = this.#server.deadline() } = {}) {
+        const joinsEarlierLookup = !signal && this.#lookups.has(topic);
+        const metadata = this.#getOnce(topic, deadline, signal);
+        if (!joinsEarlierLookup)
+            return metadata;
+        // The topic may have been created between the start of that lookup and this call.
+        return metadata.catch((error) => ((0, errors_js_1.hasCode)(error, "unknown-topic") ? this.#getOnce(topic, deadline, signal) : Promise.reject(error)));
+    }
+    #getOnce(topic, deadline, signal) {
         const shared = signal ? undefined : this.#lookups.get(topic);
         if (shared)
             return shared.wait(deadline);

@@ -153,18 +153,25 @@ export class Producer {
     /** Looks up a topic's metadata, and then routes the records that have waited for it, in their order. */
     async #routeLater(topic, waiting) {
         this.#unrouted.set(topic, waiting);
-        try {
-            const metadata = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
-            if (this.#skipper)
-                await this.#skipper.load();
-            for (const pending of waiting)
-                this.#route(pending, metadata);
-        }
-        catch (error) {
-            if (this.#countsRecords)
-                this.#stop(error); // later records must not get these records' sequence numbers
-            for (const pending of waiting)
-                this.#buffer.reject(pending, error);
+        while (waiting.length > 0) {
+            const sentBeforeLookup = new Set(waiting);
+            try {
+                const metadata = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
+                if (this.#skipper)
+                    await this.#skipper.load();
+                for (const pending of waiting)
+                    this.#route(pending, metadata);
+                break;
+            }
+            catch (error) {
+                if (this.#countsRecords)
+                    this.#stop(error); // later records must not get these records' sequence numbers
+                // The topic may have been created since the lookup began, so the records that were sent meanwhile need another one.
+                const mayExistNow = hasCode(error, "unknown-topic") && !this.#countsRecords;
+                const failed = mayExistNow ? waiting.filter((pending) => sentBeforeLookup.has(pending)) : waiting;
+                for (const pending of waiting.splice(0, failed.length))
+                    this.#buffer.reject(pending, error);
+            }
         }
         this.#unrouted.delete(topic);
     }

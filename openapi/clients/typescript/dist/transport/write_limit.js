@@ -2,10 +2,12 @@
 // open files.
 import { OncelogError } from "../errors.js";
 import { onAbort } from "../runtime/abort.js";
-const maxWrites = 256;
+import { isEdgeFunction } from "../runtime/edge.js";
 export class WriteLimit {
     /** The client's option of that name: how long requests are retried, in milliseconds. */
     #giveUpAfter;
+    /** An edge function has no limit, because its abandoned writes would count forever. Its platform limits the connections. */
+    #maxWrites = isEdgeFunction() ? Infinity : 256;
     /** Oldest first. */
     #waiting = new Set();
     #inFlight = 0;
@@ -13,9 +15,9 @@ export class WriteLimit {
     constructor(giveUpAfter) {
         this.#giveUpAfter = giveUpAfter;
     }
-    /** Calls `send` once fewer than `maxWrites` others are in flight, or when the signal is aborted. */
+    /** Calls `send` once fewer than `#maxWrites` others are in flight, or when the signal is aborted. */
     async run(signal, send) {
-        if (this.#inFlight < maxWrites)
+        if (this.#inFlight < this.#maxWrites)
             this.#inFlight++;
         else
             await this.#waitForTurn(signal);
@@ -33,7 +35,7 @@ export class WriteLimit {
         }
         finally {
             this.#inFlight--;
-            if (this.#inFlight < maxWrites)
+            if (this.#inFlight < this.#maxWrites)
                 this.#waiting.values().next().value?.start();
         }
     }

@@ -7,14 +7,13 @@
 //
 // The Go package producer/internal/uplink explains the rule, and has the test cases that all clients pass.
 import { onAbort } from "../runtime/abort.js";
+import { isEdgeFunction } from "../runtime/edge.js";
 import { silenceMs } from "./exchange.js";
 
 /** A budget's initial size. A link of 20 kB/s carries this much within the timeout. */
 const initialBytes = 512 << 10;
 /** The largest body that uses the budget for small bodies. */
 const smallBytes = 64 << 10;
-/** A body up to this size adds little to its headers, and never waits. */
-const exemptBytes = 1 << 10;
 /** A success raises a budget to at most this multiple of the bytes in flight. */
 const maxGrowthFactor = 4;
 /** Bounds the memory for uploads that timed out and were never retried. */
@@ -57,6 +56,11 @@ class Budget {
 export class Uplink {
   /** The client's option of that name: how long requests are retried, in milliseconds. */
   readonly #giveUpAfter: number;
+  /**
+   * A body up to this size adds little to its headers, and never waits. In an edge function no body waits, because its abandoned
+   * uploads would fill the budgets forever.
+   */
+  readonly #exemptBytes = isEdgeFunction() ? Infinity : 1 << 10;
   readonly #small = new Budget(initialBytes);
   readonly #large = new Budget(initialBytes);
   /** This budget starts at 0, so that uploads which have timed out are at first retried one at a time. */
@@ -71,13 +75,13 @@ export class Uplink {
   /** Tells whether an optional upload, which could also be sent later, would leave half of its budget to other uploads. */
   canSpare(bytes: number): boolean {
     const { waiting, inFlight, limit } = this.#budgetFor(bytes);
-    return bytes <= exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
+    return bytes <= this.#exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
   }
 
   /** Calls `send` when the upload may start, or when the signal is aborted. */
   async carry<T>(path: string, body: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
     const bytes = new TextEncoder().encode(body).length;
-    if (bytes <= exemptBytes) return send();
+    if (bytes <= this.#exemptBytes) return send();
     const [key, upload] = [`${path} ${bytes}`, { bytes, queuedAt: performance.now() }];
     const budget = this.#timedOut.has(key) ? this.#retries : this.#budgetFor(bytes);
     const admitted = new Promise<void>((wake) => budget.waiting.set(upload, wake));

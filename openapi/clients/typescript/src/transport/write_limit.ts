@@ -2,8 +2,7 @@
 // open files.
 import { OncelogError } from "../errors.js";
 import { onAbort } from "../runtime/abort.js";
-
-const maxWrites = 256;
+import { isEdgeFunction } from "../runtime/edge.js";
 
 interface Waiting {
   queuedAt: number;
@@ -14,6 +13,8 @@ interface Waiting {
 export class WriteLimit {
   /** The client's option of that name: how long requests are retried, in milliseconds. */
   readonly #giveUpAfter: number;
+  /** An edge function has no limit, because its abandoned writes would count forever. Its platform limits the connections. */
+  readonly #maxWrites = isEdgeFunction() ? Infinity : 256;
   /** Oldest first. */
   readonly #waiting = new Set<Waiting>();
   #inFlight = 0;
@@ -23,9 +24,9 @@ export class WriteLimit {
     this.#giveUpAfter = giveUpAfter;
   }
 
-  /** Calls `send` once fewer than `maxWrites` others are in flight, or when the signal is aborted. */
+  /** Calls `send` once fewer than `#maxWrites` others are in flight, or when the signal is aborted. */
   async run<T>(signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
-    if (this.#inFlight < maxWrites) this.#inFlight++;
+    if (this.#inFlight < this.#maxWrites) this.#inFlight++;
     else await this.#waitForTurn(signal);
 
     try {
@@ -38,7 +39,7 @@ export class WriteLimit {
       throw error;
     } finally {
       this.#inFlight--;
-      if (this.#inFlight < maxWrites) this.#waiting.values().next().value?.start();
+      if (this.#inFlight < this.#maxWrites) this.#waiting.values().next().value?.start();
     }
   }
 

@@ -10,13 +10,12 @@ exports.Uplink = void 0;
 //
 // The Go package producer/internal/uplink explains the rule, and has the test cases that all clients pass.
 const abort_js_1 = require("../runtime/abort.js");
+const edge_js_1 = require("../runtime/edge.js");
 const exchange_js_1 = require("./exchange.js");
 /** A budget's initial size. A link of 20 kB/s carries this much within the timeout. */
 const initialBytes = 512 << 10;
 /** The largest body that uses the budget for small bodies. */
 const smallBytes = 64 << 10;
-/** A body up to this size adds little to its headers, and never waits. */
-const exemptBytes = 1 << 10;
 /** A success raises a budget to at most this multiple of the bytes in flight. */
 const maxGrowthFactor = 4;
 /** Bounds the memory for uploads that timed out and were never retried. */
@@ -53,6 +52,11 @@ class Budget {
 class Uplink {
     /** The client's option of that name: how long requests are retried, in milliseconds. */
     #giveUpAfter;
+    /**
+     * A body up to this size adds little to its headers, and never waits. In an edge function no body waits, because its abandoned
+     * uploads would fill the budgets forever.
+     */
+    #exemptBytes = (0, edge_js_1.isEdgeFunction)() ? Infinity : 1 << 10;
     #small = new Budget(initialBytes);
     #large = new Budget(initialBytes);
     /** This budget starts at 0, so that uploads which have timed out are at first retried one at a time. */
@@ -65,12 +69,12 @@ class Uplink {
     /** Tells whether an optional upload, which could also be sent later, would leave half of its budget to other uploads. */
     canSpare(bytes) {
         const { waiting, inFlight, limit } = this.#budgetFor(bytes);
-        return bytes <= exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
+        return bytes <= this.#exemptBytes || (waiting.size === 0 && inFlight + bytes <= limit / 2);
     }
     /** Calls `send` when the upload may start, or when the signal is aborted. */
     async carry(path, body, signal, send) {
         const bytes = new TextEncoder().encode(body).length;
-        if (bytes <= exemptBytes)
+        if (bytes <= this.#exemptBytes)
             return send();
         const [key, upload] = [`${path} ${bytes}`, { bytes, queuedAt: performance.now() }];
         const budget = this.#timedOut.has(key) ? this.#retries : this.#budgetFor(bytes);

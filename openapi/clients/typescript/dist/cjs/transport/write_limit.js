@@ -5,10 +5,12 @@ exports.WriteLimit = void 0;
 // open files.
 const errors_js_1 = require("../errors.js");
 const abort_js_1 = require("../runtime/abort.js");
-const maxWrites = 256;
+const edge_js_1 = require("../runtime/edge.js");
 class WriteLimit {
     /** The client's option of that name: how long requests are retried, in milliseconds. */
     #giveUpAfter;
+    /** An edge function has no limit, because its abandoned writes would count forever. Its platform limits the connections. */
+    #maxWrites = (0, edge_js_1.isEdgeFunction)() ? Infinity : 256;
     /** Oldest first. */
     #waiting = new Set();
     #inFlight = 0;
@@ -16,9 +18,9 @@ class WriteLimit {
     constructor(giveUpAfter) {
         this.#giveUpAfter = giveUpAfter;
     }
-    /** Calls `send` once fewer than `maxWrites` others are in flight, or when the signal is aborted. */
+    /** Calls `send` once fewer than `#maxWrites` others are in flight, or when the signal is aborted. */
     async run(signal, send) {
-        if (this.#inFlight < maxWrites)
+        if (this.#inFlight < this.#maxWrites)
             this.#inFlight++;
         else
             await this.#waitForTurn(signal);
@@ -36,7 +38,7 @@ class WriteLimit {
         }
         finally {
             this.#inFlight--;
-            if (this.#inFlight < maxWrites)
+            if (this.#inFlight < this.#maxWrites)
                 this.#waiting.values().next().value?.start();
         }
     }

@@ -1,0 +1,5 @@
+/**
+ * True in an edge function, even if it imitates a process. There, a request that is still in flight when its invocation ends never
+ * settles. If the program keeps its client, the calls of later invocations must therefore not wait for that request.
+ */
+export declare function isEdgeFunction(): boolean;

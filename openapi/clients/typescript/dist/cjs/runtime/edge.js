@@ -1,0 +1,12 @@
+"use strict";
+// Recognises edge functions, such as Cloudflare Workers.
+Object.defineProperty(exports, "__esModule", { value: true });
+exports.isEdgeFunction = isEdgeFunction;
+/**
+ * True in an edge function, even if it imitates a process. There, a request that is still in flight when its invocation ends never
+ * settles. If the program keeps its client, the calls of later invocations must therefore not wait for that request.
+ */
+function isEdgeFunction() {
+    const host = globalThis;
+    return "EdgeRuntime" in globalThis || host.navigator?.userAgent === "Cloudflare-Workers";
+}
