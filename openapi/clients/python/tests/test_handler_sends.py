@@ -11,7 +11,7 @@ from contextvars import copy_context
 from unittest import mock
 
 import test_concurrency
-from test_handlers import WORKERS
+from test_handlers import SERIAL, TRANSFORM, WORKERS
 
 from oncelog import AsyncClient, Client, Error
 from oncelog._handler_sends import current_sends
@@ -148,6 +148,81 @@ class FailureTest(Case):
                 elsewhere.submit(lambda: wait([self.send(record)])).result()
 
             self.assertEqual(self.dead_letters(handle), [])
+
+
+class LaterCallsTest(Case):
+    """The handler gets through its whole page before the first send fails."""
+
+    COUNT = 12
+
+    def setUp(self):
+        super().setUp()
+        patch = mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600)
+        patch.start()
+        self.addCleanup(patch.stop)
+
+    def handler(self, out, is_refused):
+        writer, released = self.held_writer()
+        self.addCleanup(self.assertRaises, Error, writer.flush)
+        self.calls = []
+
+        def handle(record, *_):
+            self.calls.append(record.value)
+            writer.send(out, TOO_LARGE if is_refused(record.value) else record.value)
+            if record.value == self.COUNT - 1:
+                released.set()
+
+        return handle
+
+    def test_refused_sends_repeat_no_finished_call(self):
+        for on_loop, kind in itertools.product([False, True], [SERIAL, TRANSFORM]):
+            with self.subTest(on_loop=on_loop, kind=kind):
+                out, dead = self.topic(next(self.suffixes), max_batch_bytes=1000), self.topic(next(self.suffixes))
+                topic, handle = self.closed_topic(self.COUNT), self.handler(out, lambda value: value % 4 == 1)
+
+                self.run_worker(topic, handle, on_loop, kind, dead_letter_topic=dead, max_attempts=2, retry_delay=0)
+
+                self.assertEqual(self.values(out), [n for n in range(self.COUNT) if n % 4 != 1])
+                self.assertEqual(self.calls[self.COUNT :], [1, 5, 5, 9, 9])
+                self.assertEqual((self.values(dead), self.progress(topic)), ([1, 5, 9], [(self.COUNT, "")]))
+
+    def test_results_of_later_calls_are_stored_in_order_after_a_retry(self):
+        results, send = self.topic("results"), self.handler(self.out, lambda value: self.calls == [0, 1, 2])
+
+        def handle(record, tx):
+            send(record)
+            tx.send(results, record.value)
+
+        self.run_worker(self.closed_topic(self.COUNT), handle, kind=TRANSFORM, retry_delay=0)
+
+        self.assertEqual((self.values(results), self.calls), (list(range(self.COUNT)), [*range(self.COUNT), 2]))
+
+    def test_next_worker_does_not_repeat_them_after_a_stop(self):
+        topic, send, rest = self.closed_topic(self.COUNT), self.handler(self.out, lambda value: value in (2, 7)), []
+
+        def stop_at_the_retry(record):
+            send(record)
+            if len(self.calls) > self.COUNT:
+                self.stop.set()
+
+        self.run_worker(topic, stop_at_the_retry, retry_delay=0)
+        self.assertEqual(self.progress(topic), [(2, "3-6,8-11")])
+
+        self.stop.clear()
+        self.run_worker(topic, lambda record: rest.append(record.value))
+        self.assertEqual(rest, [2, 7])
+
+    def test_later_records_that_are_erased_meanwhile_do_not_hold_the_partition(self):
+        topic, send = self.closed_topic(self.COUNT), self.handler(self.out, lambda value: self.calls == [0])
+
+        def erase_during_the_retry(record):
+            send(record)
+            if len(self.calls) > self.COUNT:
+                self.log.erase(topic, 0, offsets=[3, self.COUNT - 1])
+
+        self.run_worker(topic, erase_during_the_retry, retry_delay=0)
+
+        self.assertEqual((self.calls, self.progress(topic)), ([*range(self.COUNT), 0], [(self.COUNT, "")]))
 
 
 class WaitTest(Case):

@@ -15,3 +15,12 @@ def parse_ranges(text: str) -> list[Range]:
 
 def ranges_text(ranges: Iterable[Range]) -> str:
     return ",".join(f"{first}-{last}" if first < last else str(first) for first, last in ranges)
+
+
+def ranges_of(offsets: Iterable[int]) -> tuple[Range, ...]:
+    """Returns the fewest ranges that cover exactly these offsets, which must ascend."""
+    ranges: list[Range] = []
+    for offset in offsets:
+        first = ranges.pop()[0] if ranges and ranges[-1][1] + 1 == offset else offset
+        ranges.append((first, offset))
+    return tuple(ranges)

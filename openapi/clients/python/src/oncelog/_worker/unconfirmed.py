@@ -1,7 +1,7 @@
 """Keeps a handler's call from counting as done until the records that it has passed to `Client.send` are stored.
 
 The worker does not wait after each call. It goes on with the next records of the page, so that the sends of many calls
-can share a request, and waits only at the end.
+can share a request, and waits only at the end. When a send fails, later calls may therefore have been made already.
 """
 
 from __future__ import annotations
@@ -11,42 +11,51 @@ from collections import deque
 from .._handler_sends import SendFuture
 from .._record import Outgoing
 from .._server import Error
+from .lease import LaterCalls
 
 
 class UnconfirmedCalls:
     """The calls of one batch that have returned, but wait for their own sends or for those of an earlier call.
 
     Calls are confirmed in order. Each then adds its results, the records that it has sent with `tx`, to `confirmed`.
+    Those after a failed call go to `later_calls` instead.
     """
 
-    def __init__(self, confirmed: list[list[Outgoing]]) -> None:
-        self._confirmed = confirmed
-        self._calls: deque[tuple[deque[SendFuture], list[Outgoing]]] = deque()
+    def __init__(self, confirmed: list[list[Outgoing]], later_calls: LaterCalls) -> None:
+        self._confirmed, self._later_calls = confirmed, later_calls
+        self._calls: deque[tuple[int, deque[SendFuture], list[Outgoing]]] = deque()
         self.pending_send: SendFuture | None = None  #: the send that the oldest call is waiting for
-        self.failure: Error | None = None  #: the error of a send of the first call that is not confirmed
+        self.failure: Error | None = None  #: the error of the first send that has failed its call
 
-    def add(self, sends: list[SendFuture], results: list[Outgoing]) -> None:
-        self._calls.append((deque(sends), results))
+    def add(self, offset: int, sends: list[SendFuture], results: list[Outgoing]) -> None:
+        self._calls.append((offset, deque(sends), results))
         self.confirm()
 
     def confirm(self) -> None:
-        """Confirms the calls whose sends have ended. It stops at a send that is pending, or that fails its call."""
-        self.pending_send = self.failure = None
+        """Settles the calls whose sends have ended. It stops at a send that is pending."""
+        self.pending_send = None
         while self._calls:
-            sends, results = self._calls[0]
+            offset, sends, results = self._calls[0]
             while sends and _needs_no_wait(sends[0]):
                 sends.popleft()
 
-            if sends:
-                return self._stop_at(sends[0])
-            self._confirmed.append(results)
-            self._calls.popleft()
+            error = _unnoticed_error(sends[0]) if sends else None
+            if sends and not error:
+                self.pending_send = sends[0]
+                return
 
-    def _stop_at(self, send: SendFuture) -> None:
-        if isinstance(send.ack_or_error, Error) and send.is_unwatched():
-            self.failure = send.ack_or_error
-        else:
-            self.pending_send = send
+            self._calls.popleft()
+            if self.failure:
+                self._later_calls[offset] = None if error else results
+            elif error:
+                self.failure = error
+            else:
+                self._confirmed.append(results)
+
+
+def _unnoticed_error(send: SendFuture) -> Error | None:
+    result = send.ack_or_error
+    return result if isinstance(result, Error) and send.is_unwatched() else None
 
 
 def _needs_no_wait(send: SendFuture) -> bool:
