@@ -38,6 +38,26 @@ class OutageTest(Case):
         self.assertEqual([one.result() for one in sent], [Ack(9, n, False) for n in range(1500)])
         self.assertEqual(lost.exception().outcome, "not-applied")
 
+    def test_send_after_a_topics_creation_does_not_share_an_earlier_lookup(self):
+        refused, created = threading.Event(), threading.Event()
+        look_up = self.log._topics.get
+
+        def hold_the_refusal(*args):
+            try:
+                return look_up(*args)
+            finally:
+                refused.set(), created.wait(60)
+
+        with mock.patch.object(self.log._topics, "get", hold_the_refusal):
+            early = self.log.send(self.name, "early")
+            refused.wait(60)
+            self.log.create_topic(self.name)
+            late = self.log.send(self.name, "late")
+            created.set()
+
+            self.assertEqual((early.exception().code, late.result().offset), ("unknown-topic", 0))
+        self.assertRaises(oncelog.Error, self.log.flush)
+
     def test_named_producer_stops_if_its_first_record_is_given_up(self):
         def refuse(_):
             self.up.wait(60)

@@ -17,7 +17,8 @@ from unittest import mock
 from test_calls import Case
 
 from oncelog import AsyncClient, Error
-from oncelog._record import encode
+from oncelog._record import encode, partition_of
+from oncelog._server import Server
 from oncelog._shared_appends import KeyedAppend
 
 PATIENCE = 60  # seconds
@@ -25,9 +26,9 @@ RATE_LIMITED = {"code": "rate-limited", "detail": "too many", "outcome": "not-ap
 
 
 class Proxy(ThreadingHTTPServer):
-    """Notes each append, and lets `on_shared` decide the fate of shared requests.
+    """Notes each append, and lets `on_shared` decide the fate of shared requests, and `on_alone` that of the others.
 
-    That function returns None to pass the request on, "lose" to drop its response, or a response of its own.
+    Each function returns None to pass the request on, "lose" to drop its response, or a response of its own.
     """
 
     daemon_threads = True
@@ -36,7 +37,7 @@ class Proxy(ThreadingHTTPServer):
     def __init__(self, target):
         super().__init__(("127.0.0.1", 0), Request)
         self.target, self.url = target, f"http://127.0.0.1:{self.server_port}"
-        self.on_shared, self.blocks_route = lambda: None, False
+        self.on_shared, self.on_alone, self.blocks_route = lambda: None, lambda: None, False
         self.shared, self.alone = [], []  # the keys of each shared request; the key and token of each other append
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
@@ -66,6 +67,7 @@ class Request(BaseHTTPRequestHandler):
     def fate_of(self, body):
         if key := self.headers["Idempotency-Key"]:
             self.server.alone.append((key[1:-1], self.headers["Authorization"]))
+            return self.server.on_alone()
         if self.path != "/appends":
             return None
 
@@ -84,6 +86,19 @@ class Request(BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
+
+
+@contextmanager
+def traces_of_requests(trace):
+    """Yields a list that gets the value of a context variable during each request, with the request's body."""
+    seen, attempt = [], Server.attempt
+
+    def traced(*args, **request):
+        seen.append((trace.get(None), request.get("content")))
+        return attempt(*args, **request)
+
+    with mock.patch.object(Server, "attempt", traced):
+        yield seen
 
 
 def until(condition):
@@ -179,6 +194,15 @@ class ThreadsTest(SharingCase):
         self.assertEqual([self.values(self.name)[ack.offset] for ack in (a, c)], ["a", "c"])
         self.assertEqual(self.proxy.alone, [("b", None)])
         self.assertTrue(sharing_of(log).is_open())
+
+    def test_retry_whose_original_is_in_another_partition_makes_no_neighbour_a_duplicate(self):
+        self.name = self.topic("-wide", partitions=2)
+        original = self.log.append(self.name, "b", idempotency_key="b", partition=1 - partition_of("b", 2))
+
+        a, b, c = self.together(self.sharing_client(), {"a": "a", "b": "b", "c": "c"})
+
+        self.assertEqual((a.duplicate, b, c.duplicate), (False, original._replace(duplicate=True), False))
+        self.assertEqual(self.proxy.alone, [])
 
     def test_lost_response_stores_nothing_twice(self):
         log = self.sharing_client()
@@ -287,9 +311,9 @@ class TokensTest(SharingCase):
         self.assertCountEqual(self.proxy.alone, [(key, f"Bearer {self.server.tokens[key.split()[0]]}") for key in keys])
 
 
-class TasksTest(SharingCase):
-    def async_client(self):
-        log = AsyncClient(self.proxy.url)
+class TasksCase(SharingCase):
+    def async_client(self, **options):
+        log = AsyncClient(self.proxy.url, **options)
         self.addCleanup(self.discover_route(log._blocking_client).close)
         return log
 
@@ -298,6 +322,8 @@ class TasksTest(SharingCase):
         await asyncio.sleep(0)
         return tasks
 
+
+class TasksTest(TasksCase):
     def test_burst_takes_few_requests_and_close_waits_for_it(self):
         async def main(log):
             with slot_taken(log):
@@ -357,3 +383,125 @@ asyncio.run(main())
 
         self.assertCountEqual(self.values(self.name), ["first", "known", *range(1, 300)])
         self.assertRegex(ended.stderr, "after its event loop had stopped.*key-reused")
+
+
+class ContextTest(TasksCase):
+    def test_each_kind_of_call_has_the_context_of_its_task(self):
+        trace = ContextVar("trace")
+
+        async def transact(log):
+            async with log.transaction() as tx:
+                tx.send(self.name, 1)
+
+        async def main(log, call):
+            trace.set(call)
+            await call(log)
+
+        log = self.async_client()
+        for call in [
+            lambda log: log.append(self.name, 1),
+            lambda log: log.append(self.name, "too large to share" * 1000),
+            lambda log: log.append_each(self.name, [1], idempotency_key_from="digest"),
+            lambda log: anext(log.read(self.name, 0)),
+            transact,
+        ]:
+            with traces_of_requests(trace) as seen:
+                asyncio.run(main(log, call))
+            self.assertEqual({value for value, _ in seen}, {call})
+
+    def test_shared_request_has_the_context_of_its_first_append_and_a_retry_its_own(self):
+        trace = ContextVar("trace")
+        self.proxy.on_shared = lambda: "lose"
+
+        async def append(log, value):
+            trace.set(value)
+            await log.append(self.name, value)
+
+        async def main(log):
+            with slot_taken(log):
+                tasks = [asyncio.create_task(append(log, value)) for value in ("first", "second")]
+                await asyncio.sleep(0)
+            await asyncio.gather(*tasks)
+
+        log = self.async_client()
+        with traces_of_requests(trace) as seen:
+            asyncio.run(main(log))
+
+        carried = [(value, b"first" in body, b"second" in body) for value, body in seen]
+        self.assertCountEqual(carried, [("first", True, True), ("first", True, False), ("second", False, True)])
+
+
+class BurstTest(TasksCase):
+    """More appends fail than there are threads to retry them. The clock advances only while a thread pauses."""
+
+    COUNT, LIMIT = 30, 8  # appends; seconds of `give_up_after`
+    REFUSAL = 429, {"Retry-After": "1"}, json.dumps(RATE_LIMITED).encode()
+
+    def setUp(self):
+        super().setUp()
+        self.now = 1000.0
+        clock = mock.Mock(monotonic=lambda: self.now)
+        for name, value in {
+            "_async_appends._MAX_RETRYING": 1,
+            "_asyncio._MAX_CALLS": 1,
+            "_server.pause": self.advance,
+            "_server.time": clock,
+            "_backlog.time": clock,
+            "_shared_appends.time": clock,
+        }.items():
+            patch = mock.patch(f"oncelog.{name}", value)
+            patch.start()
+            self.addCleanup(patch.stop)
+
+    def advance(self, seconds, _=None):
+        self.now += seconds
+
+    def burst(self, fate):
+        """Yields the results of a burst and its seconds, once with shared requests and once without.
+
+        `fate` gets the seconds since the burst began.
+        """
+
+        async def main(log, values):
+            with slot_taken(log):
+                tasks = await self.start_tasks(log, values)
+            return await asyncio.gather(*tasks, return_exceptions=True)
+
+        for shares in True, False:
+            self.proxy.on_alone = lambda: None
+            log, began = self.async_client(give_up_after=self.LIMIT), self.now
+            sharing_of(log)._may_share = shares
+            self.proxy.on_shared = self.proxy.on_alone = lambda began=began: fate(self.now - began)
+
+            results = asyncio.run(main(log, [f"{shares} {n}" for n in range(self.COUNT)]))
+            yield results, self.now - began
+
+    def test_short_outage_fails_nothing_and_is_waited_out_once(self):
+        for results, seconds in self.burst(lambda seconds: self.REFUSAL if seconds < 1 else None):
+            self.assertEqual(([result.duplicate for result in results], seconds), ([False] * self.COUNT, 1))
+
+    def test_quota_fails_nothing_although_the_burst_takes_longer_than_the_limit(self):
+        used = set()
+
+        def allow_one_a_second(seconds):
+            return self.REFUSAL if seconds == 0 or self.now in used else used.add(self.now)
+
+        for results, seconds in self.burst(allow_one_a_second):
+            self.assertEqual([result.duplicate for result in results], [False] * self.COUNT)
+            self.assertGreater(seconds, self.LIMIT)
+
+    def test_long_outage_fails_all_within_the_limit(self):
+        for results, seconds in self.burst(lambda _: self.REFUSAL):
+            self.assertEqual({(error.code, error.outcome) for error in results}, {("rate-limited", "unknown")})
+            self.assertLessEqual(seconds, self.LIMIT)
+
+    def test_silent_server_costs_no_timeout_for_each_append(self):
+        def time_out(_):
+            self.advance(30)
+            return 504, {}, b"timeout"
+
+        (shared, first), (alone, second) = self.burst(time_out)
+
+        self.assertEqual({error.outcome for error in shared}, {"unknown"})
+        self.assertEqual([error.outcome for error in alone], ["unknown"] + ["not-applied"] * (self.COUNT - 1))
+        self.assertEqual((first, second), (30, 30))

@@ -474,7 +474,7 @@ class ExitTest(Program):
 
             log = AsyncClient(url, give_up_after=0, transport=httpx.MockTransport(fail_once_and_hang))
             log._pool._limit = 1
-            asyncio.run(start(log.append, 5))
+            asyncio.run(start(lambda topic, n: log.append_each(topic, [n], idempotency_key_from="digest"), 5))
             loop_ended.set()
         """
         said = self.run_program(self.topic(), HEAD, self.TASKS, code)

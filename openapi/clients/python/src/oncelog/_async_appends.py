@@ -9,6 +9,7 @@ import asyncio
 import time
 from functools import partial
 
+from ._backlog import Backlog
 from ._closing import ConnectionCloser
 from ._record import Ack
 from ._runtime.abandoned import POLL_INTERVAL, Waiter, end_writes
@@ -22,8 +23,8 @@ _MAX_RETRYING = 64  # appends that are sent again alone at the same time, each w
 class AsyncAppends:
     """The appends of one process that tasks have queued."""
 
-    def __init__(self, shared: SharedAppends, topics: Topics, closer: ConnectionCloser) -> None:
-        self._shared, self._topics, self._closer = shared, topics, closer
+    def __init__(self, shared: SharedAppends, topics: Topics, closer: ConnectionCloser, backlog: Backlog) -> None:
+        self._shared, self._topics, self._closer, self._backlog = shared, topics, closer, backlog
         self._waiters: dict[KeyedAppend, Waiter] = {}  # of the appends that have not ended
         self._retries = ThreadPool("oncelog-appends", _MAX_RETRYING)
 
@@ -66,15 +67,19 @@ class AsyncAppends:
             if append.ack or append.is_withdrawn:
                 ended.append(append)
             else:
-                self._retries.submit(partial(self._send_alone, append))
+                self._retries.submit(partial(append.context.run, self._send_alone, append))
 
         self._end(ended)
         self._retries.run_if_threadless()
 
     def _send_alone(self, append: KeyedAppend) -> None:
-        try:
+        def send(deadline: float) -> Ack:
+            append.deadline = deadline
             with self._topics.writing_to([(append.record.topic, append.partition)]):
-                append.ack = self._shared.send_alone(append, lambda: append.is_withdrawn or self._closer.is_closed())
+                return self._shared.send_alone(append, lambda: append.is_withdrawn or self._closer.is_closed())
+
+        try:
+            append.ack = self._backlog.take_turn(send, append.deadline, append.may_be_stored())
         except Exception as error:
             self._waiters[append].error = error
         self._end([append])
