@@ -134,6 +134,45 @@ class HandlerTest(Case):
             with self.subTest(on_loop=on_loop, kind=kind):
                 self.assert_stops(handle, on_loop, kind, "generator", position=2)
 
+    def test_transform_without_tx_stops_the_worker(self):
+        class Billing:
+            @decorated
+            def invoice(self, record):
+                return record.value
+
+        handlers = {
+            "lambda": lambda record: record.value,
+            "keyword only": lambda record, *, tx=None: record.value,
+            "partial": functools.partial(lambda record, rate: record.value * rate, rate=2),
+            "decorated method": Billing().invoice,
+            "built-in": [].append,
+        }
+        for (name, handler), on_loop in itertools.product(handlers.items(), [False, True]):
+            with self.subTest(name, on_loop=on_loop):
+                self.assert_stops(handler, on_loop, TRANSFORM, "tx.send")
+
+        async def invoice(record):
+            return record.value
+
+        self.assert_stops(invoice, True, TRANSFORM, "tx.send")
+
+    def test_type_errors_of_a_working_transform_fail_only_their_records(self):
+        def invert(record):
+            return -(record.value or None)
+
+        adapter = functools.wraps(invert)(lambda record, tx: tx.send(self.dead, invert(record)))
+        self.run_worker(adapter, False, TRANSFORM)
+        self.run_worker(lambda record, tx: record.value or invert(record, tx), False, TRANSFORM)
+
+        self.assertEqual((self.committed(), self.values(self.dead)), ([(3, "")], [0, -1, -2, 0]))
+
+    def test_idempotency_key_of_a_result_stops_the_worker(self):
+        def send_once(record, tx):
+            tx.send(self.dead, record.value, idempotency_key="invoice")
+
+        for on_loop in False, True:
+            self.assert_stops(send_once, on_loop, TRANSFORM, "no idempotency key")
+
     def test_other_results_are_ignored(self):
         list(finished := generator())
         for results in ([1], map(str, [1]), io.StringIO()), (finished, iter([1]), range(1)):

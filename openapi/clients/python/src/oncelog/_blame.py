@@ -1,4 +1,4 @@
-"""Finds out whether a worker's handler has failed because the producer that it writes with is fenced or has stopped.
+"""Recognises the failures of a worker's handler for which its record is not to blame, such as a fenced producer.
 
 Such a handler would fail for every other record too, so the worker stops instead of making dead letters of them all.
 """
@@ -14,6 +14,10 @@ class InputRejected(Error):
 
 class ClientClosed(RuntimeError):
     """A write has begun after `close`. Its producer counts as stopped."""
+
+
+class HandlerTypeError(TypeError):
+    """A handler is written in a way that cannot work for any record. This error stops the worker."""
 
 
 def find_producer_error(failure: BaseException, unrelated: BaseException | None) -> Exception | None:

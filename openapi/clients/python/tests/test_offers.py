@@ -1,0 +1,122 @@
+"""A program whose handler has never succeeded offers its partitions to others."""
+
+import json
+import logging
+from unittest import mock
+
+import httpx
+import test_concurrency
+
+UNKNOWN_FIELD = {"code": "malformed-request", "detail": "unknown field", "outcome": "not-applied"}
+OFFER_FIELDS = {"offer", "program", "unproven"}
+
+
+def offer_fields_of(request):
+    body = json.loads(request.content or "{}")
+    return {name: part[name] for part in (body, *body.get("commits", ())) for name in OFFER_FIELDS & part.keys()}
+
+
+class OffersTest(test_concurrency.Case):
+    def setUp(self):
+        super().setUp()
+        self.accepted, self.is_old = [], lambda fields: False
+
+    def proxied(self):
+        """Returns a client whose server refuses the fields for offers if `is_old` says so. It notes the others."""
+
+        def change(request, pass_on):
+            fields = offer_fields_of(request)
+            if fields and self.is_old(fields):
+                return httpx.Response(400, json=UNKNOWN_FIELD)
+
+            response = pass_on()
+            self.accepted.append(fields)
+            return response
+
+        return self.intercepted(change)
+
+    def offers(self):
+        return [fields["offer"] for fields in self.accepted if "offer" in fields]
+
+    def each_kind(self, values=(1,)):
+        """Yields the concurrency of each kind of worker, with a closed topic."""
+        for concurrency in 1, 4:
+            self.accepted.clear()
+            topic = self.topic(str(concurrency), values=values)
+            self.log.close_topic(topic)
+            yield concurrency, topic
+
+    def test_healthy_program_takes_over_from_a_broken_one(self):
+        for concurrency, topic in self.each_kind(values=range(3)):
+            handled, broken = [], mock.Mock(side_effect=ValueError("wrong password"))
+            options = {"concurrency": concurrency, "lease": 300, "stop": self.stop}
+            with self.assertLogs("oncelog", logging.WARNING) as said:
+                replica = self.background(topic, broken, concurrency=concurrency, lease=300, retry_delay=0.5)
+                self.wait_for(lambda broken=broken: broken.called)
+
+                self.log.work(topic, "c", handled.append, **options)
+                replica.result()
+
+            self.assertCountEqual([record.value for record in handled], range(3))
+            self.assertNotIn("may come again", "".join(said.output))
+
+    def test_offer_is_withdrawn_before_each_retry(self):
+        for concurrency, topic in self.each_kind():
+            last_offers = []
+
+            def fail_until_offered(_, last_offers=last_offers):
+                last_offers += self.offers()[-1:]
+                if len(self.offers()) < 4:
+                    raise ValueError("not yet")
+
+            self.background(topic, fail_until_offered, self.proxied(), concurrency=concurrency, retry_delay=0.3).result()
+
+            self.assertEqual((self.offers(), set(last_offers)), ([1, 2, 3, 4], {2, 4}))
+
+    def test_program_that_has_succeeded_makes_no_offers(self):
+        for concurrency in 1, 4:
+            topic = self.keyed("aa", suffix=str(concurrency))
+            self.log.close_topic(topic)
+            handle = mock.Mock(side_effect=[None, ValueError("a bad record"), None])
+
+            self.background(topic, handle, self.proxied(), concurrency=concurrency, retry_delay=0.3).result()
+
+            self.assertEqual((handle.call_count, self.offers()), (3, []))
+
+    def test_claims_name_the_program_only_until_it_has_succeeded(self):
+        topic, log = self.topic(values=range(3)), self.proxied()
+        self.log.close_topic(topic)
+
+        log.work(topic, "c", lambda _: None, max_records=1, stop=self.stop)
+
+        self.assertEqual([list(fields) for fields in self.accepted if fields], [["program"]])
+
+    def test_worker_goes_on_if_an_older_server_refuses_the_fields(self):
+        refusals = {
+            "claim": lambda fields: True,
+            "offer": lambda fields: "offer" in fields,
+            "withdrawal": lambda fields: fields.get("offer") == 2,
+        }
+        for name, is_refused in refusals.items():
+            for concurrency in 1, 4:
+                with self.subTest(name, concurrency=concurrency):
+                    self.check_refusal(self.topic(f"-{name}-{concurrency}", values=[1]), is_refused, concurrency)
+
+    def check_refusal(self, topic, is_refused, concurrency):
+        refused, generations = [], set()
+        self.accepted.clear()
+        self.is_old = lambda fields: is_refused(fields) and not refused.append(fields)
+        self.log.close_topic(topic)
+
+        def fail_until_refused(_):
+            generations.add(self.consumer(topic)["partitions"][0]["generation"])
+            if not refused:
+                raise ValueError("not yet")
+
+        self.background(topic, fail_until_refused, self.proxied(), concurrency=concurrency, retry_delay=0.3).result()
+
+        # A lease whose offer is open must not be used again, because another program could take it during a call.
+        self.assertEqual((self.progress(topic), len(generations)), ([(1, "")], 2 if self.offers() else 1))
+
+    def consumer(self, topic):
+        return httpx.get(f"{self.server.url}/topics/{topic}/consumers/c").json()
