@@ -69,7 +69,8 @@ class OffersTest(test_concurrency.Case):
                 if len(self.offers()) < 4:
                     raise ValueError("not yet")
 
-            self.background(topic, fail_until_offered, self.proxied(), concurrency=concurrency, retry_delay=0.3).result()
+            options = {"concurrency": concurrency, "retry_delay": 0.3}
+            self.background(topic, fail_until_offered, self.proxied(), **options).result()
 
             self.assertEqual((self.offers(), set(last_offers)), ([1, 2, 3, 4], {2, 4}))
 

@@ -18,7 +18,7 @@ from test_calls import Case
 
 from oncelog import AsyncClient, Error
 from oncelog._record import encode, partition_of
-from oncelog._server import Server
+from oncelog._server import Server, sendable_key
 from oncelog._shared_appends import KeyedAppend
 
 PATIENCE = 60  # seconds
@@ -148,17 +148,18 @@ class SharingCase(Case):
     def sharing_client(self, **options):
         return self.discover_route(self.client(self.proxy.url, **options))
 
-    def start_together(self, log, values_by_key):
-        """Returns the futures of appends that have all waited for the same request."""
+    def start_together(self, log, values_by_key, partitions=None):
+        """Returns the futures of appends that have all waited for the same request. `partitions` is by key too."""
         futures = []
         with slot_taken(log) as sharing:
             for key, value in values_by_key.items():
-                futures.append(self.threads.submit(log.append, self.name, value, idempotency_key=key))
+                options = {"idempotency_key": key, "partition": (partitions or {}).get(key)}
+                futures.append(self.threads.submit(log.append, self.name, value, **options))
                 until(lambda: len(sharing._waiting) == len(futures))
         return futures
 
-    def together(self, log, values_by_key):
-        return [future.exception(PATIENCE) or future.result() for future in self.start_together(log, values_by_key)]
+    def together(self, *appends):
+        return [future.exception(PATIENCE) or future.result() for future in self.start_together(*appends)]
 
 
 class ThreadsTest(SharingCase):
@@ -198,8 +199,9 @@ class ThreadsTest(SharingCase):
     def test_retry_whose_original_is_in_another_partition_makes_no_neighbour_a_duplicate(self):
         self.name = self.topic("-wide", partitions=2)
         original = self.log.append(self.name, "b", idempotency_key="b", partition=1 - partition_of("b", 2))
+        values, partitions = {key: key for key in "abc"}, {key: partition_of(key, 2) for key in "abc"}
 
-        a, b, c = self.together(self.sharing_client(), {"a": "a", "b": "b", "c": "c"})
+        a, b, c = self.together(self.sharing_client(), values, partitions)
 
         self.assertEqual((a.duplicate, b, c.duplicate), (False, original._replace(duplicate=True), False))
         self.assertEqual(self.proxy.alone, [])
@@ -284,6 +286,35 @@ class ThreadsTest(SharingCase):
                 return log.append(self.name, 1)
 
         self.assertEqual(self.threads.submit(interrupted).result(PATIENCE).offset, 0)
+
+
+class RoutingTest(SharingCase):
+    """The client still knows the topic with one partition."""
+
+    def setUp(self):
+        super().setUp()
+        self.stale = self.sharing_client()
+        self.log._server.attempt("PATCH", f"/topics/{self.name}", "partitions", json={"partitions": 8})
+
+    def test_server_routes_a_lone_append_by_its_key(self):
+        acks = [
+            self.stale.append(self.name, 1, idempotency_key="order 1"),
+            self.stale.append(self.name, 2, idempotency_key="order 2", key="anna"),
+            self.stale.append(self.name, 3, key="anna"),
+            self.stale.append(self.name, 4, idempotency_key="x" * 300),
+        ]
+
+        hashed = ["order 1", "anna", "anna", sendable_key("x" * 300)]
+        self.assertEqual([ack.partition for ack in acks], [partition_of(key, 8) for key in hashed])
+
+    def test_explicit_partition_stays(self):
+        self.assertEqual(self.stale.append(self.name, 1, idempotency_key="a", partition=0).partition, 0)
+
+    def test_appends_with_and_without_a_partition_share_no_request(self):
+        acks = self.together(self.stale, dict.fromkeys("abcd", 1), {"b": 0, "d": 0})
+
+        self.assertEqual([ack.partition for ack in acks], [partition_of("a", 8), 0, partition_of("c", 8), 0])
+        self.assertEqual((self.proxy.shared, self.proxy.alone), ([["a", "c"], ["b", "d"]], []))
 
 
 class TokensTest(SharingCase):

@@ -9,9 +9,9 @@ import asyncio
 import time
 from functools import partial
 
+from ._acks import Ack
 from ._backlog import Backlog
 from ._closing import ConnectionCloser
-from ._record import Ack
 from ._runtime.abandoned import POLL_INTERVAL, Waiter, end_writes
 from ._runtime.threads import ThreadPool
 from ._shared_appends import KeyedAppend, SharedAppends

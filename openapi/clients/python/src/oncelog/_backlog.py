@@ -11,7 +11,7 @@ import math
 import time
 from collections.abc import Callable
 
-from ._record import Ack
+from ._acks import Ack
 from ._server import Error, Server
 
 

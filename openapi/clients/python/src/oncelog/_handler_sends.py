@@ -11,7 +11,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextvars import ContextVar
 
-from ._record import Ack
+from ._acks import Ack
 from ._server import Error
 
 

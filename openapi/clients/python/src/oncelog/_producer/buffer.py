@@ -7,7 +7,8 @@ import threading
 from collections import Counter
 from collections.abc import Callable, Sequence
 
-from .._record import Ack, Outgoing
+from .._acks import Ack
+from .._record import Outgoing
 from .._runtime.logs import report
 from .._server import Error
 from .callbacks import is_sender_thread

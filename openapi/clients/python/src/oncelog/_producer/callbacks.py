@@ -12,7 +12,7 @@ from concurrent.futures import TimeoutError as FutureTimeoutError
 from contextlib import contextmanager
 from typing import Protocol
 
-from .._record import Ack
+from .._acks import Ack
 from .._runtime.thread_vars import ThreadVar
 from .._server import Error
 

@@ -10,7 +10,7 @@ import copy
 import threading
 from collections.abc import Sequence
 
-from .._record import Ack
+from .._acks import Ack
 from .._runtime.logs import reporting
 from .._server import Error
 from .._topics import Topics

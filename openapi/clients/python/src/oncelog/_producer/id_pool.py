@@ -26,6 +26,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
+from .._first_send import FirstSend
 from .._runtime.logs import deferring_reports, report
 from .._runtime.thread_vars import with_this_threads_context
 from .._runtime.threads import start_thread
@@ -128,7 +129,9 @@ class IdPool:
 
     def _post(self, queue: _Queue, url: str, body: bytes, deadline: float, stop: Stopped) -> Any:
         try:
-            response = self._server.post(url, "baseOffset", body, deadline, stop=stop, fenced=True)
+            response = self._server.post(
+                url, "baseOffset", body, deadline, stop=stop, fenced=True, first_sends=[FirstSend()]
+            )
         except Error as error:
             if error.retryable:
                 queue.last_failure = time.monotonic()
