@@ -155,7 +155,7 @@ func TestWorkerDoesNotWaitForOtherSends(t *testing.T) {
 }
 
 func TestStopWaitsBrieflyForTheHandlersSends(t *testing.T) {
-	for delay, wantCommitted := range map[time.Duration]int64{2 * time.Second: 1, 5 * time.Second: 0} {
+	for delay, wantCommitted := range map[time.Duration]int64{7 * time.Second: 1, 10 * time.Second: 0} {
 		t.Run(delay.String(), func(t *testing.T) {
 			withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
 				v.delayResults(delay)

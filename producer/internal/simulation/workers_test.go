@@ -13,8 +13,8 @@ import (
 const resultsEach = 2
 
 // workerStopTime is how long Run and Transact may take to return after their context has ended, whatever the server
-// does.
-const workerStopTime = 11 * time.Second
+// does. A running call has five seconds, and the last commits have ten.
+const workerStopTime = 16 * time.Second
 
 // program runs workers of one consumer. It can be stopped and started again.
 type program struct {
