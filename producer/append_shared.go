@@ -33,6 +33,9 @@ type keyedAppend struct {
 	key  string
 	data []byte // the binary batch
 
+	// isRoutedByKey is true if the partition follows from the standard hash, so that the server may correct it.
+	isRoutedByKey bool
+
 	mayBeStored bool // a shared request may have stored it; only its caller uses this field
 
 	// These fields belong to the [appendSlot].
@@ -42,13 +45,23 @@ type keyedAppend struct {
 	result combinedResult // of the shared request; may be read once done is closed
 }
 
+func (a *keyedAppend) validateAck(ack *openapi.AppendResponse) error {
+	at := a.topicPartition
+	if a.isRoutedByKey {
+		at.partition = ack.Partition
+	}
+	return validateAck(ack, at, nil, a.data)
+}
+
 // A keyedSender makes the requests of [Producer.Append]. The first attempts of concurrent calls share a request to
 // POST /appends. Whatever that does not acknowledge is sent alone, and so gets the error that is its own.
 type keyedSender struct {
 	p       *Producer
 	permits *semaphore.Weighted
 	route   appendsRoute
-	slot    appendSlot
+
+	// The server routes either all items of a request or none, so the two kinds of appends never share one.
+	routedSlot, fixedSlot appendSlot
 
 	// mayShare is false with a custom transport or a token function, either of which may depend on the caller's context.
 	mayShare bool
@@ -64,8 +77,15 @@ func newKeyedSender(p *Producer) *keyedSender {
 		route:    appendsRoute{p: p, isOffered: c.hasKeyedAppends, start: func(probe func()) { go probe() }},
 		mayShare: (c.ownsTransport || isTest) && c.tokens.isSameForAllCallers(),
 	}
-	s.slot.send = s.sendTogether
+	s.routedSlot.send, s.fixedSlot.send = s.sendTogether, s.sendTogether
 	return s
+}
+
+func (s *keyedSender) slotFor(a *keyedAppend) *appendSlot {
+	if a.isRoutedByKey {
+		return &s.routedSlot
+	}
+	return &s.fixedSlot
 }
 
 // send repeats an append as [Producer.retryWrite] does.
@@ -90,8 +110,8 @@ func (s *keyedSender) send(ctx context.Context, a *keyedAppend) (ack openapi.App
 //
 //nolint:contextcheck // leaving the slot starts the request of other callers
 func (s *keyedSender) shareOrSendAlone(ctx context.Context, a *keyedAppend) (openapi.AppendResponse, error) {
-	if s.slot.takeIfFree(a) {
-		defer s.slot.leave(a)
+	if slot := s.slotFor(a); slot.takeIfFree(a) {
+		defer slot.leave(a)
 		return s.sendAlone(ctx, a)
 	}
 	if s.route.checkUsable() {
@@ -115,15 +135,16 @@ func (s *keyedSender) shareOrSendAlone(ctx context.Context, a *keyedAppend) (ope
 func (s *keyedSender) share(ctx context.Context, a *keyedAppend) (openapi.AppendResponse, error) {
 	a.result.sendAlone = true // stays if the group has no other append
 
-	if done := s.slot.join(ctx, a); done != nil {
+	slot := s.slotFor(a)
+	if done := slot.join(ctx, a); done != nil {
 		select {
 		case <-done:
 		case <-ctx.Done():
-			a.mayBeStored = s.slot.leave(a)
+			a.mayBeStored = slot.leave(a)
 			return openapi.AppendResponse{}, a.newInterruptedError(ctx)
 		}
 	}
-	defer s.slot.leave(a)
+	defer slot.leave(a)
 
 	switch result := &a.result; {
 	case result.sendAlone:
@@ -152,9 +173,7 @@ func (s *keyedSender) acquirePermit(ctx context.Context, a *keyedAppend) error {
 // sendWithPermit sends an append on its partition's route, and releases the permit that the caller has acquired.
 func (s *keyedSender) sendWithPermit(ctx context.Context, a *keyedAppend) (openapi.AppendResponse, error) {
 	defer s.permits.Release(1)
-
-	// The quotes keep spaces at the ends of the key.
-	return s.p.client.appendKeyed(ctx, a.topic, a.partition, `"`+a.key+`"`, s.p.fence, a.data)
+	return s.p.client.appendKeyed(ctx, a, s.p.fence)
 }
 
 // newInterruptedError returns the error of an attempt whose context has ended before it had a request of its own.
@@ -229,6 +248,9 @@ func (c *Client) appendShared(
 ) ([]openapi.AppendResponse, *Error) {
 	r := c.newAppendsRequest(encodeKeyedItems(appends))
 	fence.addTo(&r)
+	if appends[0].isRoutedByKey {
+		r.header.Set("Prefer", r.header.Get("Prefer")+", "+preferPartitionByKey)
+	}
 
 	out := openapi.AppendsResponse{Appends: make([]openapi.AppendResponse, 0, len(appends))}
 	r.validate = func() error { return validateSharedAcks(appends, out.Appends) }
@@ -243,7 +265,7 @@ func validateSharedAcks(appends []*keyedAppend, acks []openapi.AppendResponse) e
 	}
 
 	for i, a := range appends {
-		if err := validateAck(&acks[i], a.topicPartition, nil, a.data); err != nil {
+		if err := a.validateAck(&acks[i]); err != nil {
 			return err
 		}
 	}
