@@ -13,6 +13,7 @@ import (
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/memory"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 const (
@@ -162,6 +163,10 @@ func (s *fullPartitionStore) Commit(ctx context.Context, u store.Unit) ([]store.
 		return nil, store.Errorf(store.CodeStorageFull, "the disk is full")
 	}
 	return s.Store.Commit(ctx, u)
+}
+
+func (s *fullPartitionStore) CommitEach(ctx context.Context, units []store.Unit) ([]store.Result, error) {
+	return storetest.CommitOneByOne(ctx, s, units)
 }
 
 func TestRetryCompletesAPartlyStoredRequest(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/oncelog/oncelog/store/batch"
 	"github.com/oncelog/oncelog/store/bolt"
 	"github.com/oncelog/oncelog/store/repeat"
+	"github.com/oncelog/oncelog/store/storetest"
 )
 
 // interruptedStore runs an event once, before one of the calls that a comparison makes. If the event returns an error,
@@ -34,6 +35,10 @@ func (s *interruptedStore) Commit(ctx context.Context, u store.Unit) ([]store.Ac
 		return nil, err
 	}
 	return s.Store.Commit(ctx, u)
+}
+
+func (s *interruptedStore) CommitEach(ctx context.Context, units []store.Unit) ([]store.Result, error) {
+	return storetest.CommitOneByOne(ctx, s, units)
 }
 
 func (s *interruptedStore) Bounds(ctx context.Context, p store.Partition) (store.Bounds, error) {

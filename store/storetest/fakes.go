@@ -53,3 +53,13 @@ func (l lacking) Info() store.Info {
 	})
 	return info
 }
+
+// CommitOneByOne implements [store.Local.CommitEach] with e's Commit. An engine that injects faults in Commit needs it,
+// or the items of POST /appends would bypass them.
+func CommitOneByOne(ctx context.Context, e store.Engine, units []store.Unit) ([]store.Result, error) {
+	results := make([]store.Result, len(units))
+	for i := range units {
+		results[i].Acks, results[i].Err = e.Commit(ctx, units[i])
+	}
+	return results, nil
+}
