@@ -21,10 +21,9 @@ func TestRefusalsAdviseNeitherLossNorDuplicates(t *testing.T) {
 	e.doJSON("POST", batches, `{"pid":0,"epoch":1,"baseSeq":0,"records":[{"value":2},{"value":3}]}`).wantStatus(409).
 		wantBodyContains("all of them from sequence 1")
 
-	e.do("POST", "/topics/t/records", "--a--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=a").
-		wantStatus(200)
-	e.do("POST", "/topics/t/records", "--b--", "Idempotency-Key: k", "Content-Type: multipart/form-data; boundary=b").
-		wantStatus(422).wantBodyContains("new boundary")
+	e.do("POST", "/topics/t/records", "a", "Idempotency-Key: k").wantStatus(200)
+	e.do("POST", "/topics/t/records", "b", "Idempotency-Key: k").
+		wantStatus(422).wantBodyContains("use a new key only for new records")
 }
 
 func TestDamagedBatchIsStoredOnlyByTheRecordsRoute(t *testing.T) {

@@ -71,8 +71,8 @@ func TestKeyFromSpreadsRecords(t *testing.T) {
 		`{"id":"5","customer":null}` + "\n" +
 		`{"id":"6","customer":17}` + "\n" + orderLine(7, "") + orderLine(2, "anna") + orderLine(1, "only a repeat")
 
-	e.do("POST", keyFromCustomerPath+"&foreign=1", body, contentTypeNDJSON).wantCounts(t, 7, 2, 0)
-	e.do("POST", keyFromCustomerPath, body, contentTypeNDJSON).wantCounts(t, 0, 9, -1)
+	e.do("POST", keyFromCustomerPath+"&unchecked=true&foreign=1", body, contentTypeNDJSON).wantCounts(t, 7, 2, 0)
+	e.do("POST", keyFromCustomerPath+"&unchecked=true", body, contentTypeNDJSON).wantCounts(t, 0, 9, -1)
 	e.wantIDsByKey(map[string]string{"anna": "14", "ben": "2", "17": "6", "": "7", fmt.Sprint("none in ", keyPartition("1")): "35"})
 }
 

@@ -107,7 +107,7 @@ func TestKeyThatIsNotUTF8IsPreferredToASubstitute(t *testing.T) {
 			t.Parallel()
 			e := newEnv(t).unchecked()
 			partition := e.createTopic("t")
-			path := "/topics/t/records?missingKey=store&" + selectors
+			path := "/topics/t/records?missingKey=store&unchecked=true&" + selectors
 
 			e.doJSON("POST", path, `{"id":1,"attempt":1}`, "X-Id: m\xfcller").wantStatus(200)
 			e.doJSON("POST", path, `{"id":1,"attempt":2}`, "X-Id: m\xfcller").wantStatus(200)

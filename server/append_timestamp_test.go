@@ -89,8 +89,8 @@ func TestKeyReusedNamesTheTimestampIfOnlyThatDiffers(t *testing.T) {
 		for retry, cause := range map[string]string{
 			`{"value":[1],"timestamp":1772600768000},{"value":2}`: "only in their timestamp",
 			`{"value":[ 1 ]},{"value":2}`:                         "only in their timestamp",
-			`{"value":[1],"timestamp":1772600768000},{"value":3}`: "must repeat the same bytes",
-			`{"value":[1],"timestamp":1772600768000}`:             "must repeat the same bytes",
+			`{"value":[1],"timestamp":1772600768000},{"value":3}`: "must repeat the same record",
+			`{"value":[1],"timestamp":1772600768000}`:             "must repeat the same record",
 		} {
 			e.doJSON("POST", path, fmt.Sprintf(body, retry), orderKeyHeader).wantProblemDetail("key-reused", cause)
 		}

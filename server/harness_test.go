@@ -251,7 +251,7 @@ func newServer(t testing.TB) *server.Server {
 	return s
 }
 
-func expectEqual[T any](t *testing.T, want, got T) {
+func expectEqual[T any](t testing.TB, want, got T) {
 	t.Helper()
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("got %v, want %v", got, want)

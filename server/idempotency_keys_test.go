@@ -153,7 +153,7 @@ func TestIdempotencyKeyFromWebhookRequests(t *testing.T) {
 		return l.doJSON("POST", "/topics/hooks/records"+query, body, append(headers, basic)...)
 	}
 
-	const delivery = "?idempotencyKeyFrom=header:x-github-delivery&headers=x-github-event"
+	const delivery = "?idempotencyKeyFrom=header:x-github-delivery&headers=x-github-event&unchecked=true"
 	post(delivery, `{"try":1}`, "X-GitHub-Delivery: 72d3", "X-GitHub-Event: push", orderKeyHeader).wantStatus(200)
 	got := decodeBody[openapi.AppendRecordResponse](
 		post(delivery, `{"try":2}`, "X-GitHub-Delivery: 72d3").wantStatus(200))
@@ -170,7 +170,7 @@ func TestIdempotencyKeyFromWebhookRequests(t *testing.T) {
 		{"body:/events/1/id", `{"events":[{"id":1},{"id":123456789012345678901}]}`, false},
 		{"body:/a~1b", `{"a/b":123456789012345678901}`, true},
 	} {
-		got := decodeBody[openapi.AppendRecordResponse](post("?idempotencyKeyFrom="+tc.from, tc.body).wantStatus(200))
+		got := decodeBody[openapi.AppendRecordResponse](post("?unchecked=true&idempotencyKeyFrom="+tc.from, tc.body).wantStatus(200))
 		if got.Duplicate != tc.duplicate {
 			t.Errorf("%s of %s: Duplicate = %t, want %t", tc.from, tc.body, got.Duplicate, tc.duplicate)
 		}

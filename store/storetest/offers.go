@@ -1,7 +1,6 @@
 package storetest
 
 import (
-	"context"
 	"testing"
 
 	"github.com/oncelog/oncelog/store"
@@ -122,25 +121,24 @@ func testOfferWakesWaitingClaim(e *testEnv) {
 	leases := e.expectLeasedPartitions(newLeaseRequest(p, "c", "broken"), 0, 1, 2)
 
 	// Each claim releases a finished partition, which shows that it has reached the engine.
-	startWaiting := func(ctx context.Context, c store.Claim, finished store.Lease) <-chan []store.Lease {
+	startWaiting := func(c store.Claim, finished store.Lease) <-chan []store.Lease {
 		at := store.Partition{Topic: p.Topic, Number: finished.Partition}
 		e.mustCommitOffsets(offsetCommit(at, "c", 10, finished.Generation))
 		c.Release = []int64{finished.Generation}
-		granted := e.requestLeasesInBackground(ctx, c)
+		granted := e.requestLeasesInBackground(e.ctx, c)
 		e.waitForConsumer(p, "c", func(c store.Consumer) bool { return c.Partitions[at.Number].Holder == "" })
 		return granted
 	}
-	ctx, cancel := context.WithCancel(e.ctx)
-	defer cancel()
-	ofUnproven := startWaiting(ctx, unproven(newClaimOfProgram(p, "also-broken", 1)), leases[1])
-	ofHealthy := startWaiting(e.ctx, newClaimOfProgram(p, "healthy", 2), leases[2])
+	ofUnproven := startWaiting(unproven(newClaimOfProgram(p, "also-broken", 1)), leases[1])
+	ofHealthy := startWaiting(newClaimOfProgram(p, "healthy", 2), leases[2])
 
 	e.offer(p, leases[0], 1)
 	if got := <-ofHealthy; len(got) != 1 || got[0].Partition != 0 {
 		e.t.Errorf("the healthy program got %+v, want partition 0", got)
 	}
 
-	cancel()
+	// A member's next claim ends its waiting one.
+	e.expectLeasedPartitions(withMaxPartitions(0, newLeaseRequest(p, "c", "also-broken")))
 	if got := <-ofUnproven; len(got) > 0 {
 		e.t.Errorf("the unproven program got %+v", got)
 	}
