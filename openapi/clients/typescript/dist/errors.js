@@ -1,3 +1,4 @@
+import { eachAckOf } from "./each_ack.js";
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
 /** The server has refused a request, or has not responded in time. */
@@ -21,6 +22,10 @@ export class OncelogError extends Error {
         this.code = failure.code;
         this.outcome = failure.outcome;
         this.retryable = failure.retryable;
+        if (!problem?.others)
+            return;
+        this.refusedIndexes = (problem.errors ?? []).map(({ pointer }) => Number(pointer.slice("/".length)));
+        this.others = eachAckOf(problem.others);
     }
 }
 // Make `instanceof OncelogError` check the mark, so that it recognises the errors of both copies. Subclasses keep the usual check.
@@ -44,6 +49,9 @@ export const isTooLargeAfterLoss = (error) => error instanceof OncelogError && e
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
+}
+/** A mistake in a handler that would affect every record. It stops a worker, instead of counting as a failed attempt. */
+export class HandlerMistake extends TypeError {
 }
 /** Returns the error for a record of a named producer that comes after one that has failed. */
 export function stopped(failure) {

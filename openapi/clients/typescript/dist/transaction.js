@@ -5,6 +5,7 @@
 // which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
+import { eachAckOf } from "./each_ack.js";
 import { invalid } from "./errors.js";
 import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
@@ -14,11 +15,8 @@ import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
 import { ackOf, SharedAppends } from "./shared_appends.js";
 import { nameOf, refuseNonText } from "./slips.js";
-/**
- * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
- * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
- */
-export async function collect(fill, subject, isStoredOnce) {
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors. */
+export async function collect(fill, subject, context) {
     const records = [];
     let open = true;
     try {
@@ -26,7 +24,7 @@ export async function collect(fill, subject, isStoredOnce) {
             send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                checkOptions("tx.send", options, next, isStoredOnce);
+                checkOptions("tx.send", options, next, context);
                 records.push(encode(nameOf("topic", topic), value, options));
             },
         });
@@ -101,13 +99,14 @@ export class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
+        if (options.unchecked)
+            query.set("unchecked", "true");
         const body = `[${[...values].map(stringify).join()}]`;
         const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${path("topics", topic, "records")}?${query}`;
-        const { partition, offset, count, duplicates, withoutKey } = await this.#server.call("POST", url, request);
-        return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
+        return eachAckOf(await this.#server.call("POST", url, request));
     }
     /**
      * Stores records atomically, together with a consumer's commits.

@@ -1,5 +1,6 @@
 // The errors that the client throws, and the functions with which the client classifies them.
 import type { components } from "./api.js";
+import { type EachAck, eachAckOf } from "./each_ack.js";
 
 /** The JSON body of the server's error responses. */
 export type Problem = components["schemas"]["Problem"];
@@ -26,6 +27,10 @@ export class OncelogError extends Error {
   /** "not-applied": nothing was stored; "unknown": the record may have been stored. */
   outcome: Problem["outcome"];
   readonly retryable: boolean;
+  /** If `appendEach` has failed with "key-reused", the indexes of the first 100 refused values. `problem.refused` counts all. */
+  declare readonly refusedIndexes?: number[];
+  /** Set together with `refusedIndexes`. It is the result for the other values, which are all stored. */
+  declare readonly others?: EachAck;
 
   constructor(
     failure: Failure,
@@ -39,6 +44,10 @@ export class OncelogError extends Error {
     this.code = failure.code;
     this.outcome = failure.outcome;
     this.retryable = failure.retryable;
+    if (!problem?.others) return;
+
+    this.refusedIndexes = (problem.errors ?? []).map(({ pointer }) => Number(pointer.slice("/".length)));
+    this.others = eachAckOf(problem.others);
   }
 }
 
@@ -69,6 +78,9 @@ export const isTooLargeAfterLoss = (error: unknown): boolean => error instanceof
 export function invalid(detail: string): TypeError {
   return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
 }
+
+/** A mistake in a handler that would affect every record. It stops a worker, instead of counting as a failed attempt. */
+export class HandlerMistake extends TypeError {}
 
 /** Returns the error for a record of a named producer that comes after one that has failed. */
 export function stopped(failure: unknown): OncelogError {

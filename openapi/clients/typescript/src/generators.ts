@@ -1,19 +1,15 @@
 // Refuses a generator function as a worker's handler or as the function of a transaction. Calling a generator function runs none of
 // its body, so the call would look like a success although it has done nothing.
+import { HandlerMistake } from "./errors.js";
 
-/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
-export class GeneratorError extends TypeError {
-  constructor(cause: string) {
-    super(`${cause}; the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)`);
-  }
-}
+const advice = "the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)";
 
 /**
  * Throws for a generator function, which `subject` names. Checking only the result would miss one that throws while it
  * destructures its parameters.
  */
 export function refuseGeneratorFunction(callback: unknown, subject: string): void {
-  if (Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) throw new GeneratorError(`${subject} is a generator function`);
+  if (Object.prototype.toString.call(callback).endsWith("GeneratorFunction]")) throw new HandlerMistake(`${subject} is a generator function; ${advice}`);
 }
 
 /**
@@ -24,5 +20,5 @@ export function refuseReturnedGenerator(returned: unknown, subject: string): voi
   if (typeof returned !== "object" || returned === null) return;
 
   const hasMethod = (name: string) => name in returned && typeof Reflect.get(returned, name) === "function";
-  if (["next", "throw", "return"].every(hasMethod)) throw new GeneratorError(`${subject} has returned a generator`);
+  if (["next", "throw", "return"].every(hasMethod)) throw new HandlerMistake(`${subject} has returned a generator; ${advice}`);
 }

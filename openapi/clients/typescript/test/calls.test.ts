@@ -5,7 +5,7 @@ import http from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { inspect } from "node:util";
-import { Client, type ReadTopicOptions, type Transaction } from "oncelog";
+import { Client, type OncelogError, type ReadTopicOptions, type Transaction } from "oncelog";
 import { all, bytes, harness, ownServer, quiet, upTo } from "./harness.js";
 
 const { server, client, request, values, topic, faulty } = harness("--max-body-bytes", "48MiB");
@@ -35,9 +35,9 @@ test("an idempotency key is any text", async () => {
 test("each value has an idempotency key of its own", async () => {
   const [log, name] = [client(), await topic("each", [], { partitions: 2 })];
   const list = upTo(4).map((id) => ({ id, large: 2n ** 64n }));
-  assert.equal((await log.appendEach(name, list.slice(0, 2), { idempotencyKeyFrom: "/id", partition: 1 })).count, 2);
+  assert.equal((await log.appendEach(name, list.slice(0, 2), { idempotencyKeyFrom: "/id", partition: 1, key: "a&b" })).count, 2);
   const again = await log.appendEach(name, new Set(list), { idempotencyKeyFrom: "each:/id", partition: 1, key: "a&b" });
-  assert.deepEqual(again, { partition: 1, offset: 2, count: 2, duplicates: 2 });
+  assert.deepEqual(again, { partition: 1, offset: 2, count: 2, duplicates: 2, uncompared: 0 });
   const stored = await all(log.read(name, { partition: 1, offset: 2 }));
   assert.deepEqual(stored.map(({ key, value }) => [key, value]), [["a&b", list[2]], ["a&b", list[3]]]);
   assert.equal((await log.appendEach(name, ["a", [1], "a"], { idempotencyKeyFrom: "digest" })).duplicates, 1);
@@ -46,6 +46,30 @@ test("each value has an idempotency key of its own", async () => {
     await assert.rejects(log.appendEach(name, wrong, { idempotencyKeyFrom: "/id" }), { code: "malformed-request" });
   }
   assert.equal((await values(name)).length, 6);
+});
+
+test("a value that differs from the record with its idempotency key is refused, unless the call is unchecked", async () => {
+  const [log, name, byId] = [client(), await topic("corrected"), { idempotencyKeyFrom: "/id" }];
+  await log.appendEach(name, [{ id: 1 }, { id: 2 }, { id: 3 }], byId);
+  const corrected = [{ id: 1 }, { id: 2, isPaid: true }, { id: 4 }, { id: 3, isPaid: true }];
+
+  const error: OncelogError = await log.appendEach(name, corrected, byId).catch((thrown) => thrown);
+
+  assert.deepEqual([error.code, error.refusedIndexes, error.problem?.refused], ["key-reused", [1, 3], 2]);
+  assert.deepEqual(error.others, { partition: 0, offset: 3, count: 1, duplicates: 1, uncompared: 0 });
+  await assert.rejects(log.appendEach(name, [{ id: 1, isPaid: true }], byId), { refusedIndexes: [0], outcome: "not-applied" });
+  assert.equal((await log.appendEach(name, corrected, { ...byId, unchecked: true })).duplicates, 4);
+  assert.deepEqual(await values(name), [1, 2, 3, 4].map((id) => ({ id })));
+});
+
+test("a value whose original is erased counts as a duplicate that was not compared", async () => {
+  const [log, name, byId] = [client(), await topic("uncompared"), { idempotencyKeyFrom: "/id" }];
+  await log.appendEach(name, [{ id: 1 }, { id: 2 }], byId);
+  await log.erase(name, 0, [0]);
+
+  const { duplicates, uncompared } = await log.appendEach(name, [{ id: 1, isPaid: true }, { id: 2 }], byId);
+
+  assert.deepEqual([duplicates, uncompared], [2, 1]);
 });
 
 test("an idempotency key may consist of several fields", async () => {

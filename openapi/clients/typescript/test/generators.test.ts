@@ -7,7 +7,7 @@ import { harness, stoppable, upTo } from "./harness.js";
 
 const { server, client, values, topic } = harness();
 
-type Handler = (record: StoredRecord<number>) => unknown;
+type Handler = (record: StoredRecord<number>, tx?: unknown) => unknown;
 
 function* generator() {
   yield;
@@ -63,7 +63,7 @@ for (const [kind, method, concurrency] of [["serial", "work", 1], ["concurrent",
       collections: [[1], new Map(), new Map().keys()],
       streams: [Readable.from([]), new Blob([]).stream(), anyMethod],
     })) {
-      assert.deepEqual(await run(name, ({ value }) => results[value]), { error: undefined, stored: { nextOffset: 3, done: "", letters: [] } });
+      assert.deepEqual(await run(name, ({ value }, _tx) => results[value]), { error: undefined, stored: { nextOffset: 3, done: "", letters: [] } });
     }
   });
 }

@@ -41,6 +41,9 @@ describe("options that would be ignored", () => {
     [/append has no option idempotency_key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ idempotency_key: "a" }))],
     [/append has no option Idempotency-Key; call it idempotencyKey/, (log, name) => log.append(name, 1, slip({ "Idempotency-Key": "a" }))],
     [/send has no option IdempotencyKey/, (log, name) => log.send(name, 1, slip({ IdempotencyKey: "a" }))],
+    [/append has no option idempotenceKey; call it idempotencyKey$/, (log, name) => log.append(name, 1, slip({ key: "k", idempotenceKey: "a" }))],
+    [/send has no option IDEMPOTENT/, (log, name) => log.send(name, 1, slip({ IDEMPOTENT: true }))],
+    [/transaction has no option idempotencyId/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip({ idempotencyId: "a" }))],
     [/append takes an object .* \{ idempotencyKey: .* String/, (log, name) => log.append(name, 1, slip("a"))],
     [/append takes an object .* Map/, (log, name) => log.append(name, 1, slip(new Map([["idempotencyKey", "a"]])))],
     [/transaction takes an object .* String/, (log, name) => log.transaction((tx) => tx.send(name, 1), slip("a"))],
@@ -123,6 +126,17 @@ describe("options that would be ignored", () => {
 
     await log.send(name, 1, slip({ ...record, idempotency_key: "a" }));
     assertWarnings(/ send ignores the option idempotency_key/);
+  });
+
+  test("a name like an idempotency key is accepted beside the real one, and among a program's own fields", async (t) => {
+    const [assertWarnings, log, name] = [watchWarnings(t), client(), await newTopic()];
+
+    await log.append(name, 1, slip({ ...once, idempotent: true }));
+    assertWarnings();
+
+    await log.append(name, 2, slip({ total: 5, idempotencyToken: "a" }));
+    assertWarnings(/append ignores the option idempotencyToken/);
+    assert.deepEqual(await values(name), [1, 2]);
   });
 
   test("another method's option that is not set is no slip", async (t) => {
@@ -316,20 +330,18 @@ describe("names, keys and numbers of another type", () => {
 
 describe("what a handler returns", () => {
   type Handler = (record: StoredRecord, tx: Transaction) => unknown;
-  const unsent = /without sending anything.*tx\.send/;
   const skipped = new Set<unknown>();
   let count = 1;
 
-  const cases: [kind: "work" | "transform", what: string, Handler, ...warnings: RegExp[]][] = [
+  const cases: [kind: "work" | "transform", what: string, Handler][] = [
     ["work", "a list of promises", () => [Promise.resolve()]],
     ["work", "a report of failures", () => Promise.allSettled([Promise.reject(new Error("noted"))])],
-    ["transform", "an object, without taking tx", ({ value }) => ({ value }), unsent],
-    ["transform", "a list of texts, without taking tx", async ({ value }) => [`${value}`], unsent],
-    ["transform", "a number, without taking tx", ({ value }) => Number(value) * 2, unsent],
     ["work", "an object", ({ value }) => ({ value })],
     ["transform", "no results, without taking tx", ({ value }) => (value === 1 ? null : [undefined, false])],
     ["transform", "a status, although it never sends", (_record, _tx) => "skipped"],
     ["transform", "an object after a send through a rest parameter", ({ value }, ...[tx]) => (value === 1 ? tx.send("out", value) : { value })],
+    ["transform", "an object before a send through a rest parameter", ({ value }, ...rest) => (value === 2 ? rest[0].send("out", value) : { value })],
+    ["transform", "an object before a send through an optional parameter", ({ value }, tx = slip(null)) => (value === 2 ? tx.send("out", value) : { value })],
     ["transform", "false for a skipped record", ({ value }, tx) => value === 2 && tx.send("out", value)],
     ["transform", "a count of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : count++)],
     ["transform", "a set of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : skipped.add(value))],
@@ -338,12 +350,32 @@ describe("what a handler returns", () => {
     ["transform", "an object after an earlier send", ({ value }, tx) => (value === 1 ? tx.send("out", value) : { value })],
   ];
 
-  for (const [n, [kind, what, handler, ...warnings]] of cases.entries()) {
-    test(`${kind} ${warnings.length > 0 ? "warns of" : "accepts"} ${what}`, async (t) => {
+  for (const [n, [kind, what, handler]] of cases.entries()) {
+    test(`${kind} accepts ${what}`, async (t) => {
       const [assertWarnings, name] = [watchWarnings(t), await closedTopic([1, 2])];
       await topic("out");
       await client()[kind](name, `c${n}`, slip(handler), stoppable());
-      assertWarnings(...warnings);
+      assertWarnings();
+    });
+  }
+
+  const mistakes: Record<string, Handler> = {
+    "returns an object without taking tx": ({ value }) => ({ value }),
+    "returns a list of texts without taking tx": async ({ value }) => [`${value}`],
+    "returns a number without taking tx": ({ value }) => Number(value) * 2,
+    "returns the rest of its record": ({ key: _key, ...rest }) => rest,
+    "gives its result an idempotency key": ({ value }, tx) => tx.send("out", value, slip({ idempotencyKey: "a" })),
+  };
+  for (const [what, handler] of Object.entries(mistakes)) {
+    test(`a transform that ${what} stops before it commits`, async () => {
+      const [name, deadLetterTopic] = [await closedTopic([1, 2]), await newTopic()];
+      const options = { ...stoppable(), deadLetterTopic, maxAttempts: 1 };
+
+      await assert.rejects(client().transform(name, "c", handler, options), { name: "TypeError", message: /tx\.send/ });
+
+      const left: unknown[] = [];
+      await client().work(name, "c", ({ value }) => left.push(value), options);
+      assert.deepEqual([left, await values(deadLetterTopic)], [[1, 2], []]);
     });
   }
 

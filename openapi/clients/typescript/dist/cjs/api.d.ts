@@ -1366,6 +1366,12 @@ export interface components {
             topic: string;
             /**
              * Format: int64
+             * @description How many of the duplicates could not be compared with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
+             * @example 0
+             */
+            uncompared?: number;
+            /**
+             * Format: int64
              * @description The number of records that had no usable idempotency key. Each of them is also included in either count or duplicates. Present only with missingKey=store.
              * @example 0
              */
@@ -1448,6 +1454,12 @@ export interface components {
              * @example orders
              */
             topic: string;
+            /**
+             * Format: int64
+             * @description How many records of a duplicate could not be compared with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
+             * @example 0
+             */
+            uncompared?: number;
         };
         /** @description AppendsItem is an idempotent producer's batch for one partition. It must have exactly one of records and batchBase64. */
         AppendsItem: {
@@ -1646,6 +1658,11 @@ export interface components {
              * @example worker-1
              */
             member: string;
+            /**
+             * Format: int64
+             * @description A random number that all workers of one program share. The claim does not take over a lease that is on offer if that lease was claimed with the same number. 0 counts as absent. Requires the `offers` capability.
+             */
+            program?: number;
             /** @description The generations of leases of this consumer to release, whichever member holds them. They end before new leases are granted. Generations that are no longer current are ignored, so a release can be repeated. Requires the `release` capability. */
             release?: number[];
             /**
@@ -1654,6 +1671,11 @@ export interface components {
              * @default 30000
              */
             ttlMs: number;
+            /**
+             * @description True if the program has had records, but has not processed any successfully. The claim then takes over no offered leases. Requires the `offers` capability.
+             * @default false
+             */
+            unproven: boolean;
             /**
              * @description If true, the request returns immediately when the topic is closed and the consumer has committed all of its records. Set it only in a worker that keeps claiming, because it also splits up abandoned partitions: those whose last lease made no progress, and then expired or was released by member name with maxPartitions 0. One of their records may have crashed a worker, so the claim gets at most a quarter of them, rounded up, and never together with other partitions. A script that claims once, or until a response is not full, should leave it out.
              * @default false
@@ -1704,6 +1726,11 @@ export interface components {
              * @example 3
              */
             nextOffset?: number;
+            /**
+             * Format: int64
+             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
+             */
+            offer?: number;
             /**
              * @description Whether the commit may move the committed offset backwards.
              * @default false
@@ -2019,7 +2046,7 @@ export interface components {
         /** @description DeadLetter describes a record that a consumer failed to process, and copied to its dead-letter topic. */
         DeadLetter: {
             /**
-             * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter.
+             * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter. If it was encrypted with another secret key, a sentence says so instead.
              * @example no such customer
              */
             answer: string | null;
@@ -2387,6 +2414,12 @@ export interface components {
              * @example orders
              */
             topic: string;
+            /**
+             * Format: int64
+             * @description How many records of a duplicate could not be compared with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
+             * @example 0
+             */
+            uncompared?: number;
         };
         /** @description Limits describes a server's limits and optional features. */
         Limits: {
@@ -2840,6 +2873,8 @@ export interface components {
              * @description The offset of the previously stored data. For sequence-reused errors, that is the batch with the same sequence numbers. For key-reused errors, it is the first append with the idempotency key. For producer-fenced errors, it is this batch, if an earlier attempt stored it.
              */
             originalOffset?: number;
+            /** @description Present together with refused. It counts the request's other records, which are all stored. */
+            others?: components["schemas"]["AppendRecordResponse"];
             /**
              * @description Whether the request had an effect.
              * @example not-applied
@@ -2855,6 +2890,11 @@ export interface components {
              * @description For sequence errors, the baseSeq of the rejected batch.
              */
             receivedSeq?: number;
+            /**
+             * Format: int64
+             * @description For key-reused errors with an idempotency key for each record, how many records were refused. errors names the first 100.
+             */
+            refused?: number;
             /**
              * @description The ID of the request in the server's log, which is also sent in the X-Request-Id header.
              * @example 0b5c1f2e9d7a4c33
@@ -3486,6 +3526,11 @@ export interface components {
             nextOffset: number;
             /** @description The records that were read. */
             records: components["schemas"]["StoredRecord"][];
+            /**
+             * Format: int64
+             * @description How many dead letters an admin's search has left out without searching the response in them, because that was encrypted with another secret key. Absent if there are none.
+             */
+            undecrypted?: number;
         };
         /** @description Refusal describes a batch that was rejected by the producer sequence or epoch check. */
         Refusal: {
@@ -4235,10 +4280,10 @@ export interface components {
              * @example false
              */
             filtered: boolean;
-            /** @description The record's newest dead letter, open or closed; null if it has none. The target's response body (the answer field) is shown here only to callers with the admin scope, but every reader of the dead-letter topic sees it in the header oncelog-answer. */
+            /** @description The record's newest dead letter, open or closed; null if it has none. The target's response body (the answer field) is shown only to callers with the admin scope. */
             letter: {
                 /**
-                 * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter.
+                 * @description The first 200 bytes of the target's last response body; null if there was none, or if the original record was erased or no longer matches the dead letter. If it was encrypted with another secret key, a sentence says so instead.
                  * @example no such customer
                  */
                 answer: string | null;
@@ -4629,6 +4674,11 @@ export interface components {
              * @example 3
              */
             nextOffset: number;
+            /**
+             * Format: int64
+             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
+             */
+            offer?: number;
             /**
              * Format: int64
              * @description The partition whose offset is committed.
@@ -5255,7 +5305,8 @@ export interface operations {
                      *           "lastOffset": 2,
                      *           "nextSeq": 3,
                      *           "partition": 0,
-                     *           "topic": "orders"
+                     *           "topic": "orders",
+                     *           "uncompared": 0
                      *         }
                      *       ]
                      *     }
@@ -5583,6 +5634,7 @@ export interface operations {
                      *       "offset": 0,
                      *       "partition": 0,
                      *       "topic": "orders",
+                     *       "uncompared": 0,
                      *       "withoutKey": 0
                      *     }
                      */
@@ -9543,7 +9595,8 @@ export interface operations {
                      *       "nextSeq": 3,
                      *       "offset": 0,
                      *       "partition": 0,
-                     *       "topic": "orders"
+                     *       "topic": "orders",
+                     *       "uncompared": 0
                      *     }
                      */
                     "application/json": components["schemas"]["KeyResponse"];
@@ -9960,7 +10013,8 @@ export interface operations {
                      *       "lastOffset": 2,
                      *       "nextSeq": 3,
                      *       "partition": 0,
-                     *       "topic": "orders"
+                     *       "topic": "orders",
+                     *       "uncompared": 0
                      *     }
                      */
                     "application/json": components["schemas"]["AppendResponse"];
@@ -10968,6 +11022,7 @@ export interface operations {
                      *       "offset": 0,
                      *       "partition": 0,
                      *       "topic": "orders",
+                     *       "uncompared": 0,
                      *       "withoutKey": 0
                      *     }
                      */
@@ -11438,7 +11493,8 @@ export interface operations {
                      *       "nextSeq": 3,
                      *       "offset": 0,
                      *       "partition": 0,
-                     *       "topic": "orders"
+                     *       "topic": "orders",
+                     *       "uncompared": 0
                      *     }
                      */
                     "application/json": components["schemas"]["KeyResponse"];
@@ -11643,7 +11699,8 @@ export interface operations {
                      *           "lastOffset": 2,
                      *           "nextSeq": 3,
                      *           "partition": 0,
-                     *           "topic": "orders"
+                     *           "topic": "orders",
+                     *           "uncompared": 0
                      *         }
                      *       ],
                      *       "duplicate": false

@@ -1,10 +1,11 @@
 import { Admin } from "./admin.js";
+import type { EachAck } from "./each_ack.js";
 import { type ProducerOptions } from "./producer/producer.js";
 import { type Place } from "./producer/producer_id.js";
 import { type ReadOptions, type ReadTopicOptions, type TopicReader } from "./reader.js";
 import { type Ack, type SendOptions, type StoredRecord } from "./record.js";
 import { type ServerOptions } from "./server.js";
-import { type AppendEachOptions, type AppendOptions, type EachAck, type Transaction } from "./transaction.js";
+import { type AppendEachOptions, type AppendOptions, type Transaction } from "./transaction.js";
 import type { WorkOptions } from "./worker/job.js";
 export interface ClientOptions extends ServerOptions, ProducerOptions {
     /**
@@ -48,8 +49,9 @@ export declare class Client extends Admin {
      */
     append(topic: string, value: unknown, options?: AppendOptions): Promise<Ack>;
     /**
-     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. Unlike `append`, it
-     * is not fenced when another client claims the producer's name.
+     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. If such a value
+     * differs from the stored record, the call fails with "key-reused", but the other values are stored. Unlike `append`, it is
+     * not fenced when another client claims the producer's name.
      */
     appendEach(topic: string, values: Iterable<unknown>, options: AppendEachOptions): Promise<EachAck>;
     /**

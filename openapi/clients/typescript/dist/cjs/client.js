@@ -98,8 +98,9 @@ class Client extends admin_js_1.Admin {
         });
     }
     /**
-     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. Unlike `append`, it
-     * is not fenced when another client claims the producer's name.
+     * Stores JSON values with one request, and leaves out those whose idempotency keys the topic knows. If such a value
+     * differs from the stored record, the call fails with "key-reused", but the other values are stored. Unlike `append`, it is
+     * not fenced when another client claims the producer's name.
      */
     appendEach(topic, values, options) {
         return this.#pendingWrites.track(() => {
@@ -116,7 +117,7 @@ class Client extends admin_js_1.Admin {
         const idempotencyKey = options?.idempotencyKey;
         try {
             (0, options_js_1.checkOptions)("transaction", options);
-            ({ records } = await (0, transaction_js_1.collect)(fill, "the transaction's function", Boolean(idempotencyKey)));
+            ({ records } = await (0, transaction_js_1.collect)(fill, "the transaction's function", idempotencyKey ? "keyed transaction" : undefined));
         }
         catch (error) {
             this.#pendingWrites.noteFailure();
@@ -166,14 +167,14 @@ class Client extends admin_js_1.Admin {
         checkHandler(handler);
         const subject = `the handler of ${consumer}`;
         // A handler without the parameter `tx` cannot send, so if it returns a value, its author probably expects that to be stored. A
-        // handler that takes `tx` gets no such warning, because it may send only rarely, as a filter does.
-        let lacksTransaction = handler.length === 1;
+        // handler that takes `tx` may return anything, because it may send only rarely, as a filter does.
+        let cannotSend = (0, returned_js_1.lacksTransaction)(handler);
         const handle = async (record) => {
-            const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject, true);
+            const { records, returned } = await (0, transaction_js_1.collect)((tx) => handler(record, tx), subject, "transform");
             if (records.length > 0)
-                lacksTransaction = false; // `length` does not count rest parameters
-            if (lacksTransaction)
-                (0, returned_js_1.warnOfReturnedResult)(returned, subject);
+                cannotSend = false; // a wrapper may hide the parameter
+            if (cannotSend)
+                (0, returned_js_1.refuseReturnedResult)(returned, subject);
             return records;
         };
         return (0, worker_js_1.runWorkers)({ ...this.#workerParts, topic, consumer, transforms: true }, handle, options);

@@ -1,4 +1,5 @@
 import type { components } from "./api.js";
+import { type EachAck } from "./each_ack.js";
 /** The JSON body of the server's error responses. */
 export type Problem = components["schemas"]["Problem"];
 /**
@@ -23,6 +24,10 @@ export declare class OncelogError extends Error {
     /** "not-applied": nothing was stored; "unknown": the record may have been stored. */
     outcome: Problem["outcome"];
     readonly retryable: boolean;
+    /** If `appendEach` has failed with "key-reused", the indexes of the first 100 refused values. `problem.refused` counts all. */
+    readonly refusedIndexes?: number[];
+    /** Set together with `refusedIndexes`. It is the result for the other values, which are all stored. */
+    readonly others?: EachAck;
     constructor(failure: Failure, 
     /** The HTTP status, or 0 if there was no response. */
     status?: number, 
@@ -42,6 +47,9 @@ export declare const blamesContent: (error: unknown) => boolean;
 export declare const isTooLargeAfterLoss: (error: unknown) => boolean;
 /** Returns an error for input that cannot be sent, with the code that the server would give. */
 export declare function invalid(detail: string): TypeError;
+/** A mistake in a handler that would affect every record. It stops a worker, instead of counting as a failed attempt. */
+export declare class HandlerMistake extends TypeError {
+}
 /** Returns the error for a record of a named producer that comes after one that has failed. */
 export declare function stopped(failure: unknown): OncelogError;
 /** The "unknown-topic" errors whose topic was deleted recently. For a while, an append does not create such a topic again. */

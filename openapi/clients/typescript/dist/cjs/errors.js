@@ -1,9 +1,10 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.markStopped = exports.autoCreatePauses = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
+exports.markStopped = exports.autoCreatePauses = exports.HandlerMistake = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
 exports.invalid = invalid;
 exports.stopped = stopped;
 exports.blamesProducer = blamesProducer;
+const each_ack_js_1 = require("./each_ack.js");
 /** A program may load the package twice, with import and with require. The errors of both copies have this mark. */
 const mark = Symbol.for("oncelog.error");
 /** The server has refused a request, or has not responded in time. */
@@ -27,6 +28,10 @@ class OncelogError extends Error {
         this.code = failure.code;
         this.outcome = failure.outcome;
         this.retryable = failure.retryable;
+        if (!problem?.others)
+            return;
+        this.refusedIndexes = (problem.errors ?? []).map(({ pointer }) => Number(pointer.slice("/".length)));
+        this.others = (0, each_ack_js_1.eachAckOf)(problem.others);
     }
 }
 exports.OncelogError = OncelogError;
@@ -57,6 +62,10 @@ exports.isTooLargeAfterLoss = isTooLargeAfterLoss;
 function invalid(detail) {
     return Object.assign(new TypeError(detail), { code: "malformed-request", outcome: "not-applied", retryable: false });
 }
+/** A mistake in a handler that would affect every record. It stops a worker, instead of counting as a failed attempt. */
+class HandlerMistake extends TypeError {
+}
+exports.HandlerMistake = HandlerMistake;
 /** Returns the error for a record of a named producer that comes after one that has failed. */
 function stopped(failure) {
     const detail = `this record was not sent, because an earlier record has failed: ${failure.message}`;

@@ -1,7 +1,3 @@
-/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
-export declare class GeneratorError extends TypeError {
-    constructor(cause: string);
-}
 /**
  * Throws for a generator function, which `subject` names. Checking only the result would miss one that throws while it
  * destructures its parameters.

@@ -1,24 +1,18 @@
 "use strict";
-// Refuses a generator function as a worker's handler or as the function of a transaction. Calling a generator function runs none of
-// its body, so the call would look like a success although it has done nothing.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.GeneratorError = void 0;
 exports.refuseGeneratorFunction = refuseGeneratorFunction;
 exports.refuseReturnedGenerator = refuseReturnedGenerator;
-/** This mistake would affect every record, so the error stops a worker instead of counting as a failed attempt. */
-class GeneratorError extends TypeError {
-    constructor(cause) {
-        super(`${cause}; the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)`);
-    }
-}
-exports.GeneratorError = GeneratorError;
+// Refuses a generator function as a worker's handler or as the function of a transaction. Calling a generator function runs none of
+// its body, so the call would look like a success although it has done nothing.
+const errors_js_1 = require("./errors.js");
+const advice = "the client does not iterate over it, so use a function without yield (in a transaction, call tx.send)";
 /**
  * Throws for a generator function, which `subject` names. Checking only the result would miss one that throws while it
  * destructures its parameters.
  */
 function refuseGeneratorFunction(callback, subject) {
     if (Object.prototype.toString.call(callback).endsWith("GeneratorFunction]"))
-        throw new GeneratorError(`${subject} is a generator function`);
+        throw new errors_js_1.HandlerMistake(`${subject} is a generator function; ${advice}`);
 }
 /**
  * Throws if a function has returned a generator, as a wrapper of a generator function does. It looks for a generator's methods,
@@ -29,5 +23,5 @@ function refuseReturnedGenerator(returned, subject) {
         return;
     const hasMethod = (name) => name in returned && typeof Reflect.get(returned, name) === "function";
     if (["next", "throw", "return"].every(hasMethod))
-        throw new GeneratorError(`${subject} has returned a generator`);
+        throw new errors_js_1.HandlerMistake(`${subject} has returned a generator; ${advice}`);
 }

@@ -25,7 +25,7 @@ const optionsByMethod = {
     send: new Set(recordOptions),
     "tx.send": new Set(recordOptions),
     append: new Set(["idempotencyKey", ...recordOptions]),
-    appendEach: new Set(["idempotencyKeyFrom", "key", "keyFrom", "partition", "missingKey"]),
+    appendEach: new Set(["idempotencyKeyFrom", "key", "keyFrom", "partition", "missingKey", "unchecked"]),
     transaction: new Set(["idempotencyKey"]),
     read: new Set(["partition", "offset", ...readerOptions]),
     readTopic: new Set(["from", "cursor", "key", ...readerOptions]),
@@ -52,8 +52,10 @@ for (const option of Object.values(optionsByMethod).flatMap((options) => [...opt
     for (const spelling of sameMeaning.flatMap(spellingsOf))
         meanings.set(spelling, sameMeaning);
 }
-for (const spelling of ["Idempotency-Key", "IdempotencyKey"])
-    meanings.set(spelling, ["idempotencyKey"]); // as in HTTP and in Go
+/** Returns the options that a field may stand for. In a write, that includes any misspelling of an idempotency key. */
+function meaningOf(method, name) {
+    return meanings.get(name) ?? (writeMethods.has(method) && /idempot/i.test(name) ? idempotencyOptions : undefined);
+}
 /** Returns a name in camel case, lower case, snake case and kebab case. */
 function spellingsOf(name) {
     const snakeCase = name.replace(/[A-Z]/g, "_$&").toLowerCase();
@@ -65,9 +67,9 @@ const valueKinds = new Set(["Array", "Map", "Set", "Date", "Promise", "AbortSign
  * Refuses or warns of options that a method would ignore. `options` may be falsy, as in `isKeyed && { key }`.
  *
  * `nextArgument` is the argument after the options. If that is an array, the method is a callback of Array.map or forEach, and
- * `options` is only an index. `isStoredOnce` says that a write is part of a transaction whose repeat stores nothing.
+ * `options` is only an index.
  */
-function checkOptions(method, options, nextArgument, isStoredOnce = false) {
+function checkOptions(method, options, nextArgument, context) {
     if (!options || Array.isArray(nextArgument))
         return;
     const accepted = optionsByMethod[method];
@@ -76,7 +78,7 @@ function checkOptions(method, options, nextArgument, isStoredOnce = false) {
     }
     for (const name in options) {
         if (!accepted.has(name))
-            checkUnknownField(method, options, name, isStoredOnce);
+            checkUnknownField(method, options, name, context);
     }
 }
 function isObjectOfOptions(value) {
@@ -85,17 +87,20 @@ function isObjectOfOptions(value) {
     return value.constructor === Object || !valueKinds.has((0, slips_js_1.kindOf)(value)); // the first test is only a faster way for plain objects
 }
 /** Refuses or warns of a field that a method does not take, if it is a misplaced option. */
-function checkUnknownField(method, options, name, isStoredOnce) {
-    const meant = meanings.get(name);
+function checkUnknownField(method, options, name, context) {
+    const meant = meaningOf(method, name);
     if (!meant || isUnset(options[name]) || isFieldOfStoredRecord(method, name))
         return;
-    const hasOtherUses = method === "new Client" || !holdsOnlyMethodOptions(options);
+    const hasOtherUses = method === "new Client" || !holdsOnlyMethodOptions(method, options);
     const advice = adviceFor(method, options, meant, hasOtherUses);
     if (!advice)
         return;
-    if (!hasOtherUses && !isStoredOnce && wouldChangeResult(method, options, meant))
-        throw (0, errors_js_1.invalid)(`${method} has no option ${name}; ${advice}`);
-    (0, slips_js_1.warnOnce)(`${method} ignores the option ${name}; ${advice}`);
+    if (hasOtherUses || context === "keyed transaction" || !wouldChangeResult(method, options, meant)) {
+        (0, slips_js_1.warnOnce)(`${method} ignores the option ${name}; ${advice}`);
+        return;
+    }
+    const refusal = `${method} has no option ${name}; ${advice}`;
+    throw context === "transform" ? new errors_js_1.HandlerMistake(refusal) : (0, errors_js_1.invalid)(refusal);
 }
 /** Programs leave an option out with any of these, as in `headers.get(name)` or `isKeyed && key`. */
 const isUnset = (value) => value === undefined || value === null || value === false || value === "";
@@ -105,9 +110,9 @@ const isFieldOfStoredRecord = (method, name) => (name === "offset" || name === "
  * Tells whether an object has nothing but the options of methods. Any other object, such as a record or the settings that a
  * program passes to both `new Client` and `work`, has several uses, so a method need not take all of it.
  */
-function holdsOnlyMethodOptions(options) {
+function holdsOnlyMethodOptions(method, options) {
     for (const name in options) {
-        if (!meanings.has(name) || clientOptions.has(name))
+        if (!meaningOf(method, name) || clientOptions.has(name))
             return false;
     }
     return true;

@@ -3,5 +3,7 @@
  * the caller must await. `subject` names the function.
  */
 export declare function checkReturned(returned: unknown, subject: string): Promise<unknown> | undefined;
-/** Warns if a transform's handler that takes no transaction has returned something that looks like a result. */
-export declare function warnOfReturnedResult(returned: unknown, subject: string): void;
+/** Tells whether a handler takes only the record. Its `length` alone would not do, because that omits rest and optional parameters. */
+export declare function lacksTransaction(handler: (...parameters: never[]) => unknown): boolean;
+/** Throws if a transform's handler that takes no transaction has returned something that looks like a result. */
+export declare function refuseReturnedResult(returned: unknown, subject: string): void;

@@ -1,9 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.checkReturned = checkReturned;
-exports.warnOfReturnedResult = warnOfReturnedResult;
+exports.lacksTransaction = lacksTransaction;
+exports.refuseReturnedResult = refuseReturnedResult;
 // Checks what handlers and the functions of transactions return. A generator is refused, an error counts as thrown, and a list of
-// promises is awaited. Any other value is ignored.
+// promises is awaited. Any other value is ignored, unless a transform's handler cannot have sent it.
+const errors_js_1 = require("./errors.js");
 const generators_js_1 = require("./generators.js");
 const slips_js_1 = require("./slips.js");
 /** A handler may return an array that grows with each record. Searching all of it each time would take quadratic time. */
@@ -24,10 +26,17 @@ function checkReturned(returned, subject) {
     const hasPromises = Array.isArray(returned) && firstItems(returned).some(isPromiseLike);
     return hasPromises ? Promise.all(returned) : undefined;
 }
-/** Warns if a transform's handler that takes no transaction has returned something that looks like a result. */
-function warnOfReturnedResult(returned, subject) {
+/** Matches the source of a function whose first parameter, a name or a destructured object, is followed by another. */
+const secondParameter = /^[^(=]*\(\s*([\w$]+|\{([^{}]|\{[^{}]*\})*\})\s*,\s*[^\s)]/;
+/** Tells whether a handler takes only the record. Its `length` alone would not do, because that omits rest and optional parameters. */
+function lacksTransaction(handler) {
+    const source = Function.prototype.toString.call(handler);
+    return handler.length === 1 && !secondParameter.test(source) && !/\barguments\b/.test(source);
+}
+/** Throws if a transform's handler that takes no transaction has returned something that looks like a result. */
+function refuseReturnedResult(returned, subject) {
     if (!firstItems(returned).flatMap(firstItems).some(mayBeResult))
         return;
-    (0, slips_js_1.warnOnce)(`${subject} has returned a value without sending anything, and that value is not stored; pass it to tx.send(topic, value)`);
+    throw new errors_js_1.HandlerMistake(`${subject} has returned a value, which would not be stored; write (record, tx) => tx.send(topic, value) instead`);
 }
 const mayBeResult = (value) => value !== undefined && value !== null && typeof value !== "boolean" && !(value instanceof Error);

@@ -1,4 +1,6 @@
+import { type EachAck } from "./each_ack.js";
 import type { NameFence } from "./fence.js";
+import { type SendContext } from "./options.js";
 import type { IdPool } from "./producer/id_pool.js";
 import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
@@ -17,29 +19,16 @@ export interface AppendEachOptions {
     partition?: number;
     /** What happens if a value has no idempotency key: the whole call is refused (the default), or the value is stored. */
     missingKey?: "refuse" | "store";
-}
-/** The result of `appendEach`. */
-export interface EachAck {
-    partition: number;
-    /** The offset of the first value that this call has stored, or null if it has stored none. */
-    offset: number | null;
-    /** How many values this call has stored. */
-    count: number;
-    /** How many values were left out, because their idempotency keys were known. */
-    duplicates: number;
-    /** Only with `missingKey: "store"`: how many had no idempotency key. `count` and `duplicates` include them. */
-    withoutKey?: number;
+    /** Counts a value with a known idempotency key as a duplicate even if it differs from the stored record. By default, it is refused. */
+    unchecked?: boolean;
 }
 /** Collects records that are stored together or not at all. */
 export interface Transaction {
     /** Adds a record. It makes no request, so there is nothing to await. */
     send(topic: string, value: unknown, options?: SendOptions): void;
 }
-/**
- * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
- * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
- */
-export declare function collect(fill: (tx: Transaction) => unknown, subject: string, isStoredOnce: boolean): Promise<{
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors. */
+export declare function collect(fill: (tx: Transaction) => unknown, subject: string, context: SendContext): Promise<{
     records: Outgoing[];
     returned: unknown;
 }>;

@@ -10,6 +10,7 @@ exports.sendableKey = sendableKey;
 // which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
+const each_ack_js_1 = require("./each_ack.js");
 const errors_js_1 = require("./errors.js");
 const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
@@ -19,11 +20,8 @@ const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
 const shared_appends_js_1 = require("./shared_appends.js");
 const slips_js_1 = require("./slips.js");
-/**
- * Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors and warnings.
- * `isStoredOnce` says that a repeat of the whole transaction stores nothing, so its records need no idempotency keys.
- */
-async function collect(fill, subject, isStoredOnce) {
+/** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors. */
+async function collect(fill, subject, context) {
     const records = [];
     let open = true;
     try {
@@ -31,7 +29,7 @@ async function collect(fill, subject, isStoredOnce) {
             send(topic, value, options = {}, next) {
                 if (!open)
                     throw new Error("the transaction has ended, so this record would not be stored");
-                (0, options_js_1.checkOptions)("tx.send", options, next, isStoredOnce);
+                (0, options_js_1.checkOptions)("tx.send", options, next, context);
                 records.push((0, record_js_1.encode)((0, slips_js_1.nameOf)("topic", topic), value, options));
             },
         });
@@ -106,13 +104,14 @@ class Writer {
             query.set("partition", String(options.partition));
         if (options.missingKey !== undefined)
             query.set("missingKey", options.missingKey);
+        if (options.unchecked)
+            query.set("unchecked", "true");
         const body = `[${[...values].map(json_js_1.stringify).join()}]`;
         const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
-        const { partition, offset, count, duplicates, withoutKey } = await this.#server.call("POST", url, request);
-        return { partition, offset, count, duplicates, ...(withoutKey === undefined ? {} : { withoutKey }) };
+        return (0, each_ack_js_1.eachAckOf)(await this.#server.call("POST", url, request));
     }
     /**
      * Stores records atomically, together with a consumer's commits.

@@ -1,6 +1,5 @@
 // What a worker does when its handler throws: it reports the failure, and then retries later, stores a dead letter, or stops.
-import { blamesContent, blamesProducer } from "../errors.js";
-import { GeneratorError } from "../generators.js";
+import { blamesContent, blamesProducer, HandlerMistake } from "../errors.js";
 import { decodeCopy } from "../record.js";
 import { deadLetterVariants, reasonOf } from "./dead_letters.js";
 const maxDelayMs = 60_000;
@@ -13,12 +12,12 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  *
  * - The handler appends with a producer that is fenced or has stopped. Every healthy record would then fail too, and become a
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
- * - The handler has returned a generator, whose body has not run. This stops the workers at once.
+ * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
 export function countFailure(job, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
     const { retryDelayMs } = job;
-    if (error instanceof GeneratorError) {
+    if (error instanceof HandlerMistake) {
         job.fail(error);
         return { delayMs: retryDelayMs };
     }

@@ -22,7 +22,7 @@ export interface Failure {
  *
  * - The handler appends with a producer that is fenced or has stopped. Every healthy record would then fail too, and become a
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
- * - The handler has returned a generator, whose body has not run. This stops the workers at once.
+ * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
 export declare function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): {
     delayMs: number;

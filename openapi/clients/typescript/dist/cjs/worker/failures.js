@@ -5,7 +5,6 @@ exports.logStoredDeadLetter = logStoredDeadLetter;
 exports.storeFirstAcceptedVariant = storeFirstAcceptedVariant;
 // What a worker does when its handler throws: it reports the failure, and then retries later, stores a dead letter, or stops.
 const errors_js_1 = require("../errors.js");
-const generators_js_1 = require("../generators.js");
 const record_js_1 = require("../record.js");
 const dead_letters_js_1 = require("./dead_letters.js");
 const maxDelayMs = 60_000;
@@ -18,12 +17,12 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  *
  * - The handler appends with a producer that is fenced or has stopped. Every healthy record would then fail too, and become a
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
- * - The handler has returned a generator, whose body has not run. This stops the workers at once.
+ * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
 function countFailure(job, { partition, record, attempt, error, shed }) {
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
     const { retryDelayMs } = job;
-    if (error instanceof generators_js_1.GeneratorError) {
+    if (error instanceof errors_js_1.HandlerMistake) {
         job.fail(error);
         return { delayMs: retryDelayMs };
     }
