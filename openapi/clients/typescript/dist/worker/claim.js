@@ -11,6 +11,7 @@ import { path } from "../server.js";
 import { ClaimPolicy, fewPartitions } from "./claim_policy.js";
 import { Condition } from "./condition.js";
 import { generationsOf, MemberNames } from "./members.js";
+import { mayLackOffers } from "./program.js";
 /** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 export const claimWaitMs = 5_000;
 /** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
@@ -40,6 +41,8 @@ export class PartitionLease {
     committed;
     /** When the response to the last commit arrived. Before the first commit, it is when the claim's response arrived. */
     renewedAt = performance.now();
+    /** The number of the last offer or withdrawal that was sent; see offers.ts. */
+    offerNumber = 0;
     /** Set once another worker has the partition, or may have it. The error says why. */
     lost;
     onLost = () => { };
@@ -151,6 +154,7 @@ export class Claims {
     drop(lease, uncommitted = false) {
         if (!this.held.delete(lease))
             return;
+        const wasOffered = this.#job.program.offered.delete(lease);
         this.#memberNames.releaseLeases([lease]);
         this.#condition.notify();
         if (!lease.lost)
@@ -159,7 +163,8 @@ export class Claims {
         // ones.
         this.#memberNames.releaseName(lease.member);
         this.#mayHaveStrays = true;
-        if (uncommitted)
+        // An offered lease has no successful call, so nothing is repeated.
+        if (uncommitted && !wasOffered)
             this.#job.onLeaseLost(lease.partition, lease.lost);
     }
     /** Tells whether two thirds of a lease have passed since its renewal. */
@@ -185,7 +190,7 @@ export class Claims {
         return (await this.#job.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
     }
     async #sendClaim(member, release, { waitMs, ...limits }) {
-        const { server, claim, stop, halt } = this.#job;
+        const { server, claim, program, stop, halt } = this.#job;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end of the topic has
         // moved, and starting there would skip records. So only the first claim says "latest" or -N. Later claims name the time at
         // which the first was sent.
@@ -206,16 +211,23 @@ export class Claims {
             },
             // Each retry builds the body again, because a parallel claim may have added a lease since the last attempt.
             get body() {
-                return JSON.stringify({ ...settings, waitMs, keep: keep(), maxBytes: maxBytes() });
+                return JSON.stringify({ ...settings, ...program.claimFields(), waitMs, keep: keep(), maxBytes: maxBytes() });
             },
         });
+        const hasOfferFields = "program" in program.claimFields();
+        const repeatWithoutOffers = (error) => {
+            if (!hasOfferFields || !mayLackOffers(error))
+                throw error;
+            program.usesOffers = false;
+            return server.call("POST", url, request(0));
+        };
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
             this.#memberNames.releaseLeases(release); // these releases must not depend on a claim that may keep failing
             this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
-        const { claims, finished } = await server.call("POST", url, request(0), first);
+        const { claims, finished } = await server.call("POST", url, request(0), first).catch(repeatWithoutOffers);
         if ("error" in first)
             this.#mayHaveStrays = true;
         this.#from = later;
@@ -250,6 +262,8 @@ export class Claims {
         return claims.map((claim) => {
             const lease = new PartitionLease(member, claim, claims.length > 1);
             this.held.add(lease);
+            if (claim.records.length > 0)
+                this.#job.program.noteRecords();
             if (claim.trimmed > 0)
                 this.#job.onTrimmed(claim.partition, claim.trimmed);
             return { lease, claim };

@@ -7,6 +7,7 @@ import { blamesContent, hasAnyCode, isTooLargeAfterLoss, OncelogError } from "..
 import { abort, onAbort, reasonOf } from "../runtime/abort.js";
 import { lastRequestMs } from "./claim.js";
 import { CommitRequests } from "./commit_requests.js";
+import { Offers } from "./offers.js";
 import { covers, parseRanges } from "./ranges.js";
 import { Renewals } from "./renewals.js";
 /** Like Promise.all, but it throws only after all have ended, so that no lease is released during its commit. */
@@ -16,6 +17,7 @@ export async function finishAll(commits) {
             throw result.reason;
 }
 export class Commits {
+    offers;
     #job;
     #claims;
     #requests;
@@ -25,10 +27,12 @@ export class Commits {
         this.#claims = claims;
         this.#requests = new CommitRequests(job, claims);
         this.#renewals = new Renewals(claims, this.#requests, job.claim.ttlMs);
+        this.offers = new Offers(job, claims, this.#requests);
     }
-    /** Ends the renewals. */
-    close() {
-        return this.#renewals.close();
+    /** Ends the offers and the renewals. */
+    async close() {
+        await this.offers.close();
+        await this.#renewals.close();
     }
     /**
      * Commits progress, and renews the worker's other leases in the same request if they will soon need that. Afterwards, each

@@ -37,6 +37,7 @@ export class PoolDispatcher {
     job;
     claims;
     committer;
+    offers;
     #commits;
     #handover;
     #condition = new Condition();
@@ -62,6 +63,7 @@ export class PoolDispatcher {
         this.claims = new Claims(job, name);
         this.#commits = new Commits(job, this.claims);
         this.committer = new PoolCommitter(job, this.#commits, this.startReadyCalls);
+        this.offers = this.#commits.offers;
         this.#handover = new Handover(this.claims);
         this.#freePermits = this.#permits = concurrency;
     }

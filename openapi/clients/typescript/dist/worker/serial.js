@@ -76,6 +76,9 @@ export class SerialDispatcher {
     async #retry(batch) {
         const { lease, page } = batch;
         this.#failing.delete(batch);
+        await this.#commits.offers.withdraw(lease);
+        if (lease.lost)
+            return this.#claims.drop(lease, true);
         const from = page.nextOffset - 1;
         // A deadline of 0 allows one attempt. If that read fails, the handler gets the record as it was.
         const reread = await readPage(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { });
@@ -140,9 +143,10 @@ export class SerialDispatcher {
             if (isCommitted(lease, record.offset))
                 logStoredDeadLetter(this.#job, failure);
             this.#claims.drop(lease, alone.records.length > 0);
+            return;
         }
-        else
-            this.#failing.set(batch, performance.now() + delayMs);
+        this.#failing.set(batch, performance.now() + delayMs);
+        this.#commits.offers.offer(lease);
     }
 }
 /**

@@ -13,6 +13,7 @@ import { retainedOptions } from "./job.js";
 import { releaseEarlierLeases, workerNames } from "./names.js";
 import { PageLimits } from "./page_limits.js";
 import { PoolDispatcher } from "./pool.js";
+import { Program } from "./program.js";
 import { SerialDispatcher } from "./serial.js";
 const maxConcurrency = 256;
 /** Runs workers until they are stopped, have finished a closed topic, or fail permanently. */
@@ -43,6 +44,7 @@ export async function runWorkers(target, handle, options) {
         retryDelayMs,
         pageLimits: new PageLimits(),
         writeTimes: new WriteTimes(),
+        program: new Program(),
         claim: { from: startText(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),
@@ -94,7 +96,7 @@ async function prepare(job, transforms) {
         claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
-        job.commitsWithin = limits.commitsWithin;
+        job.program.usesOffers = limits.takesOffers;
         job.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(job, transforms);
     }

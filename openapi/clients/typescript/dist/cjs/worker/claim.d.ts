@@ -32,6 +32,8 @@ export declare class PartitionLease {
     committed: Progress | undefined;
     /** When the response to the last commit arrived. Before the first commit, it is when the claim's response arrived. */
     renewedAt: number;
+    /** The number of the last offer or withdrawal that was sent; see offers.ts. */
+    offerNumber: number;
     /** Set once another worker has the partition, or may have it. The error says why. */
     lost: Error | undefined;
     onLost: () => void;

@@ -14,6 +14,7 @@ const server_js_1 = require("../server.js");
 const claim_policy_js_1 = require("./claim_policy.js");
 const condition_js_1 = require("./condition.js");
 const members_js_1 = require("./members.js");
+const program_js_1 = require("./program.js");
 /** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 exports.claimWaitMs = 5_000;
 /** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
@@ -43,6 +44,8 @@ class PartitionLease {
     committed;
     /** When the response to the last commit arrived. Before the first commit, it is when the claim's response arrived. */
     renewedAt = performance.now();
+    /** The number of the last offer or withdrawal that was sent; see offers.ts. */
+    offerNumber = 0;
     /** Set once another worker has the partition, or may have it. The error says why. */
     lost;
     onLost = () => { };
@@ -155,6 +158,7 @@ class Claims {
     drop(lease, uncommitted = false) {
         if (!this.held.delete(lease))
             return;
+        const wasOffered = this.#job.program.offered.delete(lease);
         this.#memberNames.releaseLeases([lease]);
         this.#condition.notify();
         if (!lease.lost)
@@ -163,7 +167,8 @@ class Claims {
         // ones.
         this.#memberNames.releaseName(lease.member);
         this.#mayHaveStrays = true;
-        if (uncommitted)
+        // An offered lease has no successful call, so nothing is repeated.
+        if (uncommitted && !wasOffered)
             this.#job.onLeaseLost(lease.partition, lease.lost);
     }
     /** Tells whether two thirds of a lease have passed since its renewal. */
@@ -189,7 +194,7 @@ class Claims {
         return (await this.#job.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
     }
     async #sendClaim(member, release, { waitMs, ...limits }) {
-        const { server, claim, stop, halt } = this.#job;
+        const { server, claim, program, stop, halt } = this.#job;
         // If the consumer is lost, with its topic or in a restore, the next claim creates it again. By then the end of the topic has
         // moved, and starting there would skip records. So only the first claim says "latest" or -N. Later claims name the time at
         // which the first was sent.
@@ -210,16 +215,23 @@ class Claims {
             },
             // Each retry builds the body again, because a parallel claim may have added a lease since the last attempt.
             get body() {
-                return JSON.stringify({ ...settings, waitMs, keep: keep(), maxBytes: maxBytes() });
+                return JSON.stringify({ ...settings, ...program.claimFields(), waitMs, keep: keep(), maxBytes: maxBytes() });
             },
         });
+        const hasOfferFields = "program" in program.claimFields();
+        const repeatWithoutOffers = (error) => {
+            if (!hasOfferFields || !(0, program_js_1.mayLackOffers)(error))
+                throw error;
+            program.usesOffers = false;
+            return server.call("POST", url, request(0));
+        };
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
             this.#memberNames.releaseLeases(release); // these releases must not depend on a claim that may keep failing
             this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
-        const { claims, finished } = await server.call("POST", url, request(0), first);
+        const { claims, finished } = await server.call("POST", url, request(0), first).catch(repeatWithoutOffers);
         if ("error" in first)
             this.#mayHaveStrays = true;
         this.#from = later;
@@ -254,6 +266,8 @@ class Claims {
         return claims.map((claim) => {
             const lease = new PartitionLease(member, claim, claims.length > 1);
             this.held.add(lease);
+            if (claim.records.length > 0)
+                this.#job.program.noteRecords();
             if (claim.trimmed > 0)
                 this.#job.onTrimmed(claim.partition, claim.trimmed);
             return { lease, claim };

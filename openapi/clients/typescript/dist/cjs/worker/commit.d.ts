@@ -2,12 +2,14 @@ import { OncelogError } from "../errors.js";
 import { type Claims, type PartitionLease } from "./claim.js";
 import { type CommitWithRecords, type PartitionCommit } from "./commit_requests.js";
 import type { Job } from "./job.js";
+import { Offers } from "./offers.js";
 /** Like Promise.all, but it throws only after all have ended, so that no lease is released during its commit. */
 export declare function finishAll(commits: Promise<void>[]): Promise<void>;
 export declare class Commits {
     #private;
+    readonly offers: Offers;
     constructor(job: Job, claims: Claims);
-    /** Ends the renewals. */
+    /** Ends the offers and the renewals. */
     close(): Promise<void>;
     /**
      * Commits progress, and renews the worker's other leases in the same request if they will soon need that. Afterwards, each

@@ -11,6 +11,7 @@ const errors_js_1 = require("../errors.js");
 const abort_js_1 = require("../runtime/abort.js");
 const claim_js_1 = require("./claim.js");
 const commit_requests_js_1 = require("./commit_requests.js");
+const offers_js_1 = require("./offers.js");
 const ranges_js_1 = require("./ranges.js");
 const renewals_js_1 = require("./renewals.js");
 /** Like Promise.all, but it throws only after all have ended, so that no lease is released during its commit. */
@@ -20,6 +21,7 @@ async function finishAll(commits) {
             throw result.reason;
 }
 class Commits {
+    offers;
     #job;
     #claims;
     #requests;
@@ -29,10 +31,12 @@ class Commits {
         this.#claims = claims;
         this.#requests = new commit_requests_js_1.CommitRequests(job, claims);
         this.#renewals = new renewals_js_1.Renewals(claims, this.#requests, job.claim.ttlMs);
+        this.offers = new offers_js_1.Offers(job, claims, this.#requests);
     }
-    /** Ends the renewals. */
-    close() {
-        return this.#renewals.close();
+    /** Ends the offers and the renewals. */
+    async close() {
+        await this.offers.close();
+        await this.#renewals.close();
     }
     /**
      * Commits progress, and renews the worker's other leases in the same request if they will soon need that. Afterwards, each

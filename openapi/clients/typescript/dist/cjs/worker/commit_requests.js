@@ -27,8 +27,8 @@ class CommitRequests {
     }
     /** Commits one partition. */
     async sendAlone(commit, deadline, signal) {
-        const { partition, nextOffset, generation, done, within, after } = this.#describe(commit);
-        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after }), signal };
+        const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
+        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after, offer }), signal };
         await this.#timed(() => this.#job.server.call("PUT", `${this.#claims.url}/partitions/${partition}`, request));
         this.#claims.noteRenewed(commit.lease);
     }
@@ -127,13 +127,13 @@ class CommitRequests {
         this.#claims.policy.noteWrite(now, now - began);
     }
     /** Returns a commit in the API's form. The server adds its ranges to the stored ones, so it includes only those that are new. */
-    #describe({ lease, nextOffset, done }) {
-        const { topic, consumer, commitsWithin, takesPositions } = this.#job;
+    #describe({ lease, nextOffset, done, offer }) {
+        const { topic, consumer, takesPositions } = this.#job;
         const { partition, generation, cursor } = lease;
-        const within = commitsWithin && cursor ? { within: cursor.text } : {};
+        const within = cursor ? { within: cursor.text } : {};
         const after = takesPositions && lease.after !== undefined ? { after: lease.after } : {};
         const ranges = (0, ranges_js_1.formatRanges)((0, ranges_js_1.changedSince)(done, lease.committed?.done));
-        return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...(ranges ? { done: ranges } : {}) };
+        return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...(offer ? { offer } : {}), ...(ranges ? { done: ranges } : {}) };
     }
 }
 exports.CommitRequests = CommitRequests;

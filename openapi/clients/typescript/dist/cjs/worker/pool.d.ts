@@ -1,5 +1,6 @@
 import { Claims } from "./claim.js";
 import type { Job } from "./job.js";
+import type { Offers } from "./offers.js";
 import { PoolCommitter } from "./pool_commits.js";
 import { type PoolContext } from "./pool_partition.js";
 export declare class PoolDispatcher implements PoolContext {
@@ -7,6 +8,7 @@ export declare class PoolDispatcher implements PoolContext {
     readonly job: Job;
     readonly claims: Claims;
     readonly committer: PoolCommitter;
+    readonly offers: Offers;
     constructor(job: Job, name: string, concurrency: number);
     run(): Promise<void>;
     /** Hands out the free permits round-robin to the partitions that have a record ready, and starts those calls. */

@@ -40,6 +40,7 @@ class PoolDispatcher {
     job;
     claims;
     committer;
+    offers;
     #commits;
     #handover;
     #condition = new condition_js_1.Condition();
@@ -65,6 +66,7 @@ class PoolDispatcher {
         this.claims = new claim_js_1.Claims(job, name);
         this.#commits = new commit_js_1.Commits(job, this.claims);
         this.committer = new pool_commits_js_1.PoolCommitter(job, this.#commits, this.startReadyCalls);
+        this.offers = this.#commits.offers;
         this.#handover = new handover_js_1.Handover(this.claims);
         this.#freePermits = this.#permits = concurrency;
     }

@@ -1,5 +1,6 @@
 import { type Claims, type LeaseGrant, type PartitionLease } from "./claim.js";
 import type { Job } from "./job.js";
+import type { Offers } from "./offers.js";
 import { PageCache } from "./pages.js";
 import type { CommitSource, PoolCommitter } from "./pool_commits.js";
 import { Window } from "./window.js";
@@ -8,6 +9,7 @@ export interface PoolContext {
     job: Job;
     claims: Claims;
     committer: PoolCommitter;
+    offers: Offers;
     /** Starts calls if there are free permits. A partition calls it whenever a record may have become ready. */
     startReadyCalls(): void;
     /** Hashes a record key. */

@@ -94,6 +94,7 @@ class Round {
         for (const { json } of result)
             this.#chars += json.length;
         batch.results.push(result);
+        this.#job.program.noteSuccess();
         this.#records++;
     }
     /**

@@ -79,6 +79,9 @@ class SerialDispatcher {
     async #retry(batch) {
         const { lease, page } = batch;
         this.#failing.delete(batch);
+        await this.#commits.offers.withdraw(lease);
+        if (lease.lost)
+            return this.#claims.drop(lease, true);
         const from = page.nextOffset - 1;
         // A deadline of 0 allows one attempt. If that read fails, the handler gets the record as it was.
         const reread = await (0, pages_js_1.readPage)(this.#job, lease, { from, limit: 1, deadline: 0, signal: this.#job.stop }).catch(() => { });
@@ -143,9 +146,10 @@ class SerialDispatcher {
             if (isCommitted(lease, record.offset))
                 (0, failures_js_1.logStoredDeadLetter)(this.#job, failure);
             this.#claims.drop(lease, alone.records.length > 0);
+            return;
         }
-        else
-            this.#failing.set(batch, performance.now() + delayMs);
+        this.#failing.set(batch, performance.now() + delayMs);
+        this.#commits.offers.offer(lease);
     }
 }
 exports.SerialDispatcher = SerialDispatcher;

@@ -16,6 +16,7 @@ const job_js_1 = require("./job.js");
 const names_js_1 = require("./names.js");
 const page_limits_js_1 = require("./page_limits.js");
 const pool_js_1 = require("./pool.js");
+const program_js_1 = require("./program.js");
 const serial_js_1 = require("./serial.js");
 const maxConcurrency = 256;
 /** Runs workers until they are stopped, have finished a closed topic, or fail permanently. */
@@ -46,6 +47,7 @@ async function runWorkers(target, handle, options) {
         retryDelayMs,
         pageLimits: new page_limits_js_1.PageLimits(),
         writeTimes: new claim_policy_js_1.WriteTimes(),
+        program: new program_js_1.Program(),
         claim: { from: (0, reader_js_1.startText)(options.from), ttlMs: leaseMs, ...(options.raw || deadLetterTopic ? { values: "both" } : {}) },
         stop: halt.signal,
         halt: () => halt.abort(),
@@ -97,7 +99,7 @@ async function prepare(job, transforms) {
         claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
-        job.commitsWithin = limits.commitsWithin;
+        job.program.usesOffers = limits.takesOffers;
         job.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(job, transforms);
     }
