@@ -57,6 +57,24 @@ func TestHeadlineMentionsAGapUntilItIsFilled(t *testing.T) {
 	})
 }
 
+func TestNewEpochEndsTheAlarmButNotTheDoubtAboutRefusedBatches(t *testing.T) {
+	t.Parallel()
+	runInBubble(t, func(t *testing.T, s *server.Server, _ *memory.Store) {
+		pid := newPID(t, s)
+		appendTo(t, s, 0, pid, 0, 1, 3, http.StatusConflict)
+		appendTo(t, s, 0, pid, 0, 0, 1, http.StatusOK)
+
+		appendTo(t, s, 0, pid, 1, 0, 1, http.StatusOK)
+
+		status := nextStatus(t, s)
+		wantFindings(t, status, "ok", "over out-of-order-sequence")
+		wantFindings(t, status, "ok", "the refused records of sequences 1 to 3 may be missing")
+		if want := "Ready, but records may be missing."; status.Sentence != want {
+			t.Errorf("the headline is %q, want %q", status.Sentence, want)
+		}
+	})
+}
+
 func wantAdvice(t *testing.T, s *server.Server, want ...string) {
 	t.Helper()
 	status := nextStatus(t, s)

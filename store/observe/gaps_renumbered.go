@@ -11,7 +11,7 @@ import (
 // import gives them to the missing records, but a device that has discarded those gives them to later ones. The record
 // that was refused tells the two apart, because only the import stores it under the same number as before.
 
-// A refusedRecord identifies the record that follows a named producer's gap. It is saved in the gaps file.
+// A refusedRecord identifies a refused record of a named producer. It is saved in the gaps file.
 type refusedRecord struct {
 	Epoch    int64
 	Checksum uint32
@@ -19,12 +19,16 @@ type refusedRecord struct {
 
 // endBefore makes the gap end at a refused batch.
 func (g *openGap) endBefore(refused *store.Append) {
-	g.End, g.Refused = refused.Producer.BaseSeq, nil
+	g.End, g.Refused = refused.Producer.BaseSeq, g.identifyRecord(refused, 0)
+}
 
+// identifyRecord returns what identifies a record of a refused batch, or nil if later epochs cannot be compared with it.
+func (g *openGap) identifyRecord(refused *store.Append, index int64) *refusedRecord {
 	// A producer with bookmarks reads its source again from the last one, which need not give the same bytes.
-	if g.isNamed && refused.Bookmark == "" {
-		g.Refused = &refusedRecord{Epoch: refused.Producer.Epoch, Checksum: recordChecksum(&refused.Batch, 0)}
+	if !g.isNamed || refused.Bookmark != "" {
+		return nil
 	}
+	return &refusedRecord{Epoch: refused.Producer.Epoch, Checksum: recordChecksum(&refused.Batch, index)}
 }
 
 // mayBeRenumberedIn reports whether the batches of an epoch may have other records under the missing numbers.
@@ -37,11 +41,16 @@ func (g *openGap) mayBeRenumberedIn(epoch int64) bool {
 // Other records are mistaken for the missing ones if the producer keeps its epoch, continues through another gateway,
 // or uses bookmarks.
 func (g *openGap) isRenumberedBy(stored *store.Append) bool {
-	index := g.End - stored.Producer.BaseSeq
-	if !g.mayBeRenumberedIn(stored.Producer.Epoch) || index < 0 || index >= int64(stored.Batch.Count) {
+	refused, seq := g.Refused, g.End
+	if g.AwaitsResend {
+		refused, seq = g.LastRefused, g.RefusedEnd-1
+	}
+
+	index := seq - stored.Producer.BaseSeq
+	if refused == nil || stored.Producer.Epoch <= refused.Epoch || index < 0 || index >= int64(stored.Batch.Count) {
 		return false
 	}
-	return recordChecksum(&stored.Batch, index) != g.Refused.Checksum
+	return recordChecksum(&stored.Batch, index) != refused.Checksum
 }
 
 // recordChecksum covers the key and the value of one record in a batch. It leaves out the timestamp and the headers,
