@@ -75,7 +75,7 @@ type producerListQuery struct {
 	sign        int64                                        // 1 for ascending order, -1 for descending
 	topic       string                                       // topic to filter by; "" matches all
 	pid         int64                                        // producer ID to filter by; -1 matches all
-	search      string                                       // part of a name in lower case, or an ID; "" matches all
+	search      string                                       // part of an ID, or of a name in lower case; "" matches all
 	stateFilter func(p *producerListRow, now time.Time) bool // nil matches producers in any state
 	limit       int
 	after       []int64 // sortKey of the last producer on the previous page; nil for the first page
@@ -130,9 +130,10 @@ func (p *producerListQuery) pageTokenFormat() string {
 	return fmt.Sprintf("%s,%d,%%d,%%d", p.sort, p.sign)
 }
 
-// matchesSearch reports whether a producer has the ID, or the part of a name, that the query searches for.
+// matchesSearch reports whether a producer's ID or name contains the text that the query searches for.
 func (p *producerListQuery) matchesSearch(st store.Engine, id int64) bool {
-	return p.search == "" || p.search == formatInt(id) || strings.Contains(strings.ToLower(status.NameOf(st, id)), p.search)
+	return p.search == "" || strings.Contains(formatInt(id), p.search) ||
+		strings.Contains(strings.ToLower(status.NameOf(st, id)), p.search)
 }
 
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
