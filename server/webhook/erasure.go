@@ -56,6 +56,12 @@ func redactDeadLetter(l *openapi.DeadLetter, placeholder string) {
 	}
 }
 
+// markDeadLetterErased says in the API description of a dead letter that its record was erased, and redacts it.
+func markDeadLetterErased(l *openapi.DeadLetter) {
+	l.Erased = true
+	redactDeadLetter(l, erasedErrorPlaceholder)
+}
+
 // ForgetErased drops what the service still holds about erased records. Call it after the erasure has
 // succeeded. It does three things:
 //

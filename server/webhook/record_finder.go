@@ -16,6 +16,7 @@ const recordReadTimeout = 10 * time.Second
 // These are the reasons that a response gives when there is no record to resend or retry.
 const (
 	goneReasonErased   = "the record has been erased"
+	goneReasonClosed   = "its dead letter is no longer open"
 	goneReasonKafkaGap = "there is no record at this offset"
 	goneReasonTrimmed  = "the record has been trimmed, and no dead letter has a complete copy"
 	goneReasonMismatch = "the record at this offset is not the dead letter's, " +

@@ -8,7 +8,7 @@ import (
 	"github.com/oncelog/oncelog/store/fair"
 )
 
-// exclusiveWeight is the size of each topic's semaphore in retryLocks.
+// exclusiveWeight is the size of each semaphore in retryLocks and resendLocks.
 const exclusiveWeight = math.MaxInt32
 
 // retryLocks is a readers-writer lock for each topic. A retry holds it exclusively from reading its records until it

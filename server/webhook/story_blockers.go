@@ -105,3 +105,18 @@ func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p 
 	}
 	return found
 }
+
+// findFailureThatBlocksPush returns the offset of an earlier record that a push keeps retrying, if that holds up all
+// later records of the traced record's partition. It returns nil otherwise, and for a consumer that is no push.
+func (s *Service) findFailureThatBlocksPush(trace *deliveryStory, id consumerID) *int64 {
+	w := s.getWorker(id)
+	if w == nil || trace.settings.getPauseState(id).reason(&trace.topic) != "" {
+		return nil
+	}
+
+	activity := w.Activity()[trace.position.Partition]
+	if activity.Failing == 0 || !activity.Lowest.BlocksPartition() || activity.Lowest.Offset >= trace.position.Offset {
+		return nil
+	}
+	return &activity.Lowest.Offset
+}

@@ -26,6 +26,10 @@ type failureAdviceInput struct {
 	deadLetterAfter   int  // number of record-specific failures before dead-lettering; 0 without a dead-letter topic
 }
 
+// BlocksPartition reports whether all later records of the partition wait for the failing one, whatever their keys. It
+// applies only to [Activity.Lowest].
+func (f *Failure) BlocksPartition() bool { return !f.context.concurrent || f.context.windowFull }
+
 // Activity returns a summary for each partition that has requests in flight or failing records.
 func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
