@@ -89,9 +89,13 @@ func testLateOfferDoesNotReopenAWithdrawnOne(e *testEnv) {
 	}
 	e.expectLeasedPartitions(newClaimOfProgram(p, "healthy", 2))
 
-	// A renewal without a number leaves an offer open.
-	e.offer(p, lease, 3)
-	e.offer(p, lease, 0)
+	// A commit without a number withdraws an offer too.
+	for _, number := range []int64{3, 0, 3} {
+		e.offer(p, lease, number)
+	}
+	e.expectLeasedPartitions(newClaimOfProgram(p, "healthy", 2))
+
+	e.offer(p, lease, 5)
 	e.expectLeasedPartitions(newClaimOfProgram(p, "healthy", 2), 0)
 }
 
