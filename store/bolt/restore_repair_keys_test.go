@@ -102,3 +102,59 @@ func TestRetryOfAPartlyLostRequestIsRefused(t *testing.T) {
 		t.Errorf("the retry got %v, want key-reused with the cause", err)
 	}
 }
+
+func TestRepairKeepsTheKeysOfErasedRecords(t *testing.T) {
+	t.Parallel()
+	for name, o := range map[string]bolt.Options{
+		"keys that share an entry": {},
+		"keys in slices":           bolt.WithSliceKeys(bolt.Options{}, 1),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRigIn(t, t.TempDir(), o)
+			p := r.createTopic("t", nil)
+			names := []string{"erased-first", "lost-anna", "erased-ben", "erased-carl", "lost-dora", "erased-last"}
+			everything := store.Unit{
+				RecordKeys: &store.RecordKeys{Texts: names},
+				Appends:    []store.Append{{Partition: p, Batch: storetest.Texts(names...)}},
+			}
+			_, err := r.Commit(ctx, everything)
+			r.succeed(err)
+			_, err = r.Erase(ctx, store.Erasure{Partition: p, Offsets: []int64{0, 2, 3, 5}})
+			r.succeed(err)
+
+			repaired := r.repairedWithout("lost-anna", "lost-dora")
+			for range 2 {
+				_, err = repaired.Commit(ctx, everything)
+				repaired.succeed(err)
+				repaired.maintainKeys()
+			}
+
+			want := map[int64]string{6: "lost-anna", 7: "lost-dora"}
+			if got := repaired.valuesByOffset(p); !maps.Equal(got, want) {
+				t.Errorf("got the records %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+// Storing such a retry would bring the erased record back, and acknowledging it would hide the lost one.
+func TestRetryOfALostBatchWithAnErasedRecordIsRefused(t *testing.T) {
+	t.Parallel()
+	r := newRigIn(t, t.TempDir(), bolt.Options{})
+	p := r.createTopic("t", nil)
+	request := store.Unit{
+		Key:     &store.Key{Text: "k"},
+		Appends: []store.Append{{Partition: p, Batch: storetest.Texts("the erased record", "the lost record")}},
+	}
+	_, err := r.Commit(ctx, request)
+	r.succeed(err)
+	_, err = r.Erase(ctx, store.Erasure{Partition: p, Offsets: []int64{0}})
+	r.succeed(err)
+
+	_, err = r.repairedWithout("the lost record").Commit(ctx, request)
+
+	if store.CodeOf(err) != store.CodeKeyReused || !strings.Contains(err.Error(), "a repair has lost") {
+		t.Errorf("the retry got %v, want key-reused with the cause", err)
+	}
+}

@@ -38,7 +38,7 @@ func (r *rebuild) nextRowsWithLostKeys(from []byte) (changed []row.Row, next []b
 			return changed, slices.Clone(k), nil
 		}
 
-		rest, isChanged, err := keyindex.Forget(k, withoutSum(sealed), r.hasLostRecord)
+		rest, isChanged, err := keyindex.Forget(k, withoutSum(sealed), r)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -51,7 +51,14 @@ func (r *rebuild) nextRowsWithLostKeys(from []byte) (changed []row.Row, next []b
 	return changed, nil, nil
 }
 
-func (r *rebuild) hasLostRecord(keyed keyindex.Range) bool {
+// HasLost implements [keyindex.Losses].
+func (r *rebuild) HasLost(keyed keyindex.Range) bool {
 	p := r.byUID[keyed.UID]
 	return p != nil && p.lost.NextHole(keyed.Offset) < keyed.Offset+int64(keyed.Count)
+}
+
+// HasErased implements [keyindex.Losses].
+func (r *rebuild) HasErased(keyed keyindex.Range) bool {
+	p := r.byUID[keyed.UID]
+	return p != nil && p.erased.NextHole(keyed.Offset) < keyed.Offset+int64(keyed.Count)
 }
