@@ -432,8 +432,8 @@ func TestFollowerTidies(t *testing.T) {
 	l := r.ledger("t", 1000, 64<<20)
 	l.add(40, 10)
 	l.trim(25)
-	if !r.ErasedAt().IsZero() {
-		t.Error("a trim counts as an erasure")
+	if r.ErasedAt().IsZero() {
+		t.Error("a trim does not count as an erasure")
 	}
 
 	l.erase(100, 399)

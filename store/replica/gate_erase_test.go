@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -144,4 +145,62 @@ func TestBaseOfFormat3IsReplaced(t *testing.T) {
 	if u.mayContainErasedRecords(current) {
 		t.Error("mayContainErasedRecords = true for a newer base of the current format, want false")
 	}
+}
+
+func TestDeletedAndTrimmedRecordsLeaveTheBucket(t *testing.T) {
+	t.Parallel()
+	for name, remove := range map[string]func(*node) error{
+		"a deleted topic": func(n *node) error { return n.DeleteTopic(n.t.Context(), events.Topic) },
+		"a trim within a batch": func(n *node) error {
+			_, err := n.Trim(n.t.Context(), events, 2)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T, w *world) {
+				secret := addSecret(w, 0)
+
+				check(t, remove(w.lead(withKeep(0))))
+
+				time.Sleep(90 * time.Second)
+				if found := w.objectsWith(secret); len(found) > 0 {
+					t.Errorf("the record is still in %v, want it nowhere", found)
+				}
+			})
+		})
+	}
+}
+
+func TestRoutineDeletionsCauseNoUpload(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T, w *world) {
+		addSecret(w, 0)
+		n, ctx := w.lead(withKeep(0)), t.Context()
+		time.Sleep(2 * minBaseAgeAfterErasure)
+		bases := w.names(basePrefix)
+
+		stream, retained := store.DefaultConfig(), store.DefaultConfig()
+		stream.ExpireAfterMs, retained.RetentionMs = 5000, 5000
+		for name, config := range map[string]store.Config{"expires": stream, "deleted": stream, "retained": retained} {
+			_, err := n.CreateTopic(ctx, name, 1, config)
+			check(t, err)
+			_, err = storetest.Append(ctx, n, "", store.Append{Partition: store.Partition{Topic: name}, Batch: storetest.Texts("a")})
+			check(t, err)
+		}
+
+		check(t, n.DeleteTopic(ctx, "deleted"))
+		_, err := n.Trim(ctx, events, 0)
+		check(t, err)
+		time.Sleep(10 * minBaseAgeAfterErasure)
+
+		_, err = n.Topic(ctx, "expires")
+		bounds, _ := n.Bounds(ctx, store.Partition{Topic: "retained"})
+		if store.CodeOf(err) != store.CodeUnknownTopic || bounds.Earliest != 1 {
+			t.Fatalf("the stream's lookup gets %v, and retention has left %+v; want both deleted", err, bounds)
+		}
+		if got := w.names(basePrefix); !slices.Equal(got, bases) {
+			t.Errorf("the bases %v have become %v, want no new one", bases, got)
+		}
+	})
 }
