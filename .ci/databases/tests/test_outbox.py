@@ -44,6 +44,9 @@ class OutboxTest(Case):
         events += ['{"a": 1,\n"a": 2}', "[" * 400 + "]" * 400]
         self.add(events)
         self.publish()
+        self.db.execute("UPDATE outbox SET sent_at = NULL")  # as if the response had been lost
+        self.publish()
+        self.assertEqual(self.rows("SELECT refusal FROM outbox WHERE refusal IS NOT NULL"), [])
         got = [record.raw.decode().partition('"event":')[2][:-1] for record in self.log.read_topic("orders", raw=True)]
         self.assertEqual(got, events)
 

@@ -46,6 +46,10 @@ func TestSyslogNG(t *testing.T) {
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		response := httptest.NewRecorder()
 		forward.ServeHTTP(response, r)
+		if response.Code != http.StatusOK {
+			t.Errorf("the server responds with %s", response.Body)
+		}
+
 		var got openapi.AppendRecordResponse
 		if json.Unmarshal(response.Body.Bytes(), &got) == nil && got.Count > 0 && regrouped.Load() < enough {
 			regrouped.Add(min(*got.Duplicates, 1))
