@@ -44,7 +44,7 @@ var (
 )
 
 // A liveScenario is one row of the results. Its setup is a key of the map that startSetups returns, and its kind of
-// consumer is serial, transform, concurrent, push or reader.
+// consumer is serial, transform, concurrent or push.
 type liveScenario struct {
 	language, setup, kind string
 	load                  liveLoad

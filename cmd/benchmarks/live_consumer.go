@@ -127,34 +127,10 @@ func (r *arrivalRecorder) consume(ctx context.Context, library, address, kind st
 		return worker.Run(ctx, p.Client(), r.handleAll)
 	case "transform":
 		return worker.Transact(ctx, p, r.transformAll)
-	case "reader":
-		return r.followTopic(ctx, p.Client())
 	case "push":
 		return r.receivePush(ctx, p.Client())
 	default:
 		return fmt.Errorf("there is no kind of consumer %q", kind)
-	}
-}
-
-// followTopic reads the whole topic with long polls, and without a consumer.
-func (r *arrivalRecorder) followTopic(ctx context.Context, c *producer.Client) error {
-	read := producer.Read{Limit: 1000, Wait: time.Minute}
-	for {
-		page, err := c.TopicRecords(ctx, topic, read)
-		if err != nil {
-			return err
-		}
-
-		for _, record := range page.Records {
-			value := []byte(record.Value)
-			if record.ValueText != nil {
-				value = []byte(*record.ValueText)
-			}
-			if err := r.handle(value); err != nil {
-				return err
-			}
-		}
-		read.Cursor = page.Cursor
 	}
 }
 
