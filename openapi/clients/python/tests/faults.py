@@ -83,6 +83,11 @@ class _Request(BaseHTTPRequestHandler):
             return self.cut()
         if fate == "503 before":
             return self.answer(503, b"busy")
+        if fate == "redirect":
+            self.send_response(307)
+            self.send_header("Location", self.server.target.url + self.path)
+            self.end_headers()
+            return self.cut()
         upstream = http.client.HTTPConnection(self.server.target.listen)
         upstream.request(self.command, self.path, body, dict(self.headers))
         answer = upstream.getresponse()

@@ -11,6 +11,7 @@ from unittest import mock
 
 import httpx
 from faults import Line, Server
+from intercepts import answering, before, query_of, refused, respond
 
 from oncelog import Ack, Client, EachAck, Error
 
@@ -30,6 +31,13 @@ class Case(unittest.TestCase):
     def setUpClass(cls):
         cls.server = Server(*cls.flags, scopes=cls.scopes)
         cls.addClassCleanup(cls.server.close)
+
+        # This one is for requests that the client has no method for.
+        headers = {"Connection": "close"}
+        if token := cls.server.tokens.get("admin"):
+            headers["Authorization"] = f"Bearer {token}"
+        cls.http = httpx.Client(base_url=cls.server.url, headers=headers, verify=False, timeout=60)
+        cls.addClassCleanup(cls.http.close)
 
     def setUp(self):
         self.name = self.id().rpartition(".")[2]
@@ -117,7 +125,7 @@ class WriteTest(Case):
             self.assertEqual(acks, [Ack(0, n, duplicate) for n in range(len(keys))])
         for key in ("müller-🚲", "x" * 999):
             self.assertEqual(
-                httpx.get(f"{self.server.url}/topics/{topic}/keys/{key}").json()["offset"], keys.index(key)
+                self.http.get(f"/topics/{topic}/keys/{key}").json()["offset"], keys.index(key)
             )
         with self.assertCode("malformed-request"):
             self.log.append(topic, 1, idempotency_key="")
@@ -125,7 +133,8 @@ class WriteTest(Case):
     def test_idempotency_key_in_each_value(self):
         topic, values = self.topic(partitions=2), [{"id": n, "name": "müller"} for n in range(4)]
         self.assertEqual(self.log.append_each(topic, values[:2], idempotency_key_from="/id", partition=1).count, 2)
-        again = self.log.append_each(topic, reversed(values), idempotency_key_from="each:/id", partition=1, key="a&b")
+        options = {"partition": 1, "key": "a&b", "unchecked": True}
+        again = self.log.append_each(topic, reversed(values), idempotency_key_from="each:/id", **options)
         self.assertEqual(again, EachAck(1, 2, 2, 2))
         self.assertEqual([(r.key, r.value["id"]) for r in self.log.read(topic, 1, 2)], [("a&b", 3), ("a&b", 2)])
         self.assertEqual(self.log.append_each(topic, ["a", [1], "a"], idempotency_key_from="digest").duplicates, 1)
@@ -241,9 +250,9 @@ class ReadTest(Case):
         topic, timeouts = self.topic(values=[1]), {}
 
         def note(request):
-            timeouts[request.url.params.get("waitMs")] = request.extensions["timeout"]["read"]
+            timeouts[query_of(request).get("waitMs")] = request.timeout
 
-        log = self.client(self.server.url, timeout=15, event_hooks={"request": [note]})
+        log = self.client(self.server.url, timeout=15, intercept=before(note))
         reader = log.read_topic(topic, follow=True)
         next(reader)
         self.log.append(topic, 2)
@@ -333,13 +342,13 @@ class AccessTest(Case):
         for form in ('"%s"', " '%s'\r\n", "ONCELOG_TOKEN=%s", '# shop\r\n\r\nexport TOKEN="%s" # until May\r\n'):
             log = self.client(f' "{self.server.url}"\n', token=form % token)
             self.assertEqual(log.describe_topic(topic)["name"], topic)
-        self.assertNotIn("Authorization", self.client(self.server.url, token='""')._server.http.headers)
+        self.assertNotIn("Authorization", self.client(self.server.url, token='""')._server.http._headers)
         with self.assertRaises(ValueError):
             self.client(self.server.url, token=f"OLD={token}\nNEW={token}")
         for foreign in ('"secret"', "NAME=secret", "#secret"):
             with self.assertLogs("oncelog") as said:
                 log = self.client(self.server.url, token=foreign)
-            self.assertEqual(log._server.http.headers["Authorization"], f"Bearer {foreign}")
+            self.assertEqual(log._server.http._headers["Authorization"], f"Bearer {foreign}")
             self.assertNotIn("secret", said.output[0])
 
     def test_https_to_an_http_port(self):
@@ -347,39 +356,16 @@ class AccessTest(Case):
             self.client(self.server.url.replace("http", "https"), give_up_after=5).list_topics()
         self.assertEqual((raised.exception.retryable, raised.exception.outcome), (False, "not-applied"))
 
-    def test_redirect_that_changes_the_method(self):
-        def answer(request):
-            if request.url.scheme == "http":
-                return httpx.Response(302, headers={"Location": str(request.url.copy_with(scheme="https"))})
-            return httpx.Response(200, json={"name": "t", "partitions": 1})
-
-        log = self.client("http://oncelog.test", transport=httpx.MockTransport(answer), follow_redirects=True)
-        with self.assertCode("foreign-answer") as raised:
-            log.create_topic("t", partitions=3)
-        self.assertIn("into a GET", str(raised.exception))
-
-    def test_redirect_to_a_maintenance_page_is_retried(self):
-        for status in (200, 503):
-            answers = [
-                httpx.Response(302, headers={"Location": "/maintenance"}),
-                httpx.Response(status, html="Back soon"),
-                httpx.Response(201, json={"name": "t", "partitions": 3}),
-            ]
-            transport = httpx.MockTransport(lambda _, answers=answers: answers.pop(0))
-            log = self.client("http://oncelog.test", transport=transport, follow_redirects=True)
-            log.create_topic("t", partitions=3)
-            self.assertEqual(answers, [], f"after a page with the status {status}")
-
     def test_password_in_the_url(self):
         def redirect(request):
             self.assertEqual(request.headers["Authorization"], "Basic eDpzZWNyZXQ=")
-            return httpx.Response(301, headers={"Location": "/elsewhere"})
+            return respond(301, headers={"Location": "/elsewhere"})
 
         def refuse(request):
-            raise httpx.ConnectError("refused")
+            raise refused()
 
         for answer in (redirect, refuse):
-            log = self.client("http://x:secret@oncelog.test", transport=httpx.MockTransport(answer), give_up_after=0)
+            log = self.client("http://x:secret@oncelog.test", intercept=answering(answer), give_up_after=0)
             with self.assertRaises(Error) as raised:
                 log.append("t", 1)
             self.assertNotIn("secret", str(raised.exception))

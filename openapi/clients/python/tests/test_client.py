@@ -6,6 +6,8 @@ import pickle
 import sys
 import threading
 import unittest
+from collections.abc import Callable
+from dataclasses import replace
 from datetime import datetime, timezone
 from decimal import Decimal
 from pathlib import Path
@@ -14,9 +16,12 @@ from unittest import mock
 
 import httpx
 from faults import Line, Server
+from intercepts import before, query_of, refused
 
 import oncelog
-from oncelog import Ack, Client, Place
+from oncelog import Ack, Client, Place, Request, Response
+
+Send = Callable[[Request], Response]
 
 logging.getLogger("oncelog").setLevel(logging.ERROR)
 
@@ -109,8 +114,8 @@ class ClientTest(unittest.TestCase):
     def test_callback_exits(self) -> None:
         """The next records are stored all the same."""
         topic = self.topic()
-        log, added = Client(self.server.url), threading.Event()
-        log._server.http.event_hooks["request"] = [lambda request: request.method == "GET" or added.wait()]
+        added = threading.Event()
+        log = Client(self.server.url, intercept=before(lambda request: request.method == "GET" or added.wait()))
         log.send(topic, 1).add_done_callback(lambda _: sys.exit())
         added.set()  # the callback of a record that is already stored would run in this thread
         log.send(topic, 2).result(10)
@@ -148,16 +153,16 @@ class ClientTest(unittest.TestCase):
         """Even if a record arrives during the first wait, and the answer is lost."""
         topic, lost = self.topic(), False
 
-        def answer(request: httpx.Request) -> httpx.Response:
+        def answer(request: Request, send: Send) -> Response:
             nonlocal lost
-            if not lost and request.url.params.get("waitMs", "0") != "0":
+            if not lost and query_of(request).get("waitMs", "0") != "0":
                 lost = True
                 log.send(topic, "first").result()
-                raise httpx.ReadError("reset")
-            self.assertFalse(lost and request.url.params.get("offset") == "latest", "the reader skips a record")
-            return httpx.request(request.method, request.url)
+                raise ConnectionResetError
+            self.assertFalse(lost and query_of(request).get("offset") == "latest", "the reader skips a record")
+            return send(request)
 
-        with Client(self.server.url) as log, Client(self.server.url, transport=httpx.MockTransport(answer)) as reader:
+        with Client(self.server.url) as log, Client(self.server.url, intercept=answer) as reader:
             log.send(topic, "old").result()
             following = reader.read(topic, offset="latest", follow=True)
             self.assertEqual(next(following).value, "first")
@@ -180,14 +185,14 @@ class ClientTest(unittest.TestCase):
         """Following goes on, however often the server could not be reached."""
         topic, tries = self.topic(), 0
 
-        def answer(request: httpx.Request) -> httpx.Response:
+        def answer(request: Request, send: Send) -> Response:
             nonlocal tries
             tries += 1
             if tries < 1100:
-                raise httpx.ConnectError("refused")
-            return httpx.request(request.method, request.url)
+                raise refused()
+            return send(request)
 
-        with Client(self.server.url) as log, Client(self.server.url, transport=httpx.MockTransport(answer)) as reader:
+        with Client(self.server.url) as log, Client(self.server.url, intercept=answer) as reader:
             log.send(topic, "first").result()
             with mock.patch("time.sleep"):
                 self.assertEqual(next(reader.read(topic, 0, follow=True)).value, "first")
@@ -196,15 +201,15 @@ class ClientTest(unittest.TestCase):
         """A record that has waited too long does not take newer ones with it."""
         topic, now = self.topic(), 0
 
-        def answer(request: httpx.Request) -> httpx.Response:
+        def answer(request: Request, send: Send) -> Response:
             nonlocal now
-            if request.url.path.endswith("/batches") and now < 200:
+            if request.path.endswith("/batches") and now < 200:
                 now += 50
                 log.send(topic, now)
-                raise httpx.ConnectError("refused")
-            return httpx.request(request.method, request.url, headers=request.headers, content=request.content)
+                raise refused()
+            return send(request)
 
-        log = Client(self.server.url, transport=httpx.MockTransport(answer))
+        log = Client(self.server.url, intercept=answer)
         with mock.patch("time.monotonic", lambda: now), mock.patch("time.sleep"):
             log.send(topic, 0)
             with self.assertRaises(oncelog.Error):
@@ -227,23 +232,21 @@ class ClientTest(unittest.TestCase):
         """That the retry is malformed says nothing about the first attempt."""
         topic, lost = self.topic(), False
 
-        def answer(request: httpx.Request) -> httpx.Response:
+        def answer(request: Request, send: Send) -> Response:
             nonlocal lost
-            body = request.content[:5] if lost else request.content
-            response = httpx.request(request.method, request.url, headers={"Content-Type": "application/json"}, content=body)
-            if request.url.path.endswith("/batches") and not lost:
+            response = send(replace(request, body=request.body[:5]) if lost else request)
+            if request.path.endswith("/batches") and not lost:
                 lost = True
-                raise httpx.ReadError("reset")
+                raise ConnectionResetError
             return response
 
-        transport = httpx.MockTransport(answer)
-        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, transport=transport) as log:
+        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, intercept=answer) as log:
             log.send(topic, 0)
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("malformed-request", "unknown"))
 
     def test_token_stays_out_of_errors(self) -> None:
         with Client(self.server.url, token="secret\n") as log:
-            self.assertEqual(log._server.http.headers["Authorization"], "Bearer secret")
+            self.assertEqual(log._server.http._headers["Authorization"], "Bearer secret")
         with self.assertRaises(ValueError) as raised:
             Client(self.server.url, token="secret\nsecret")
         self.assertNotIn("secret", str(raised.exception))
@@ -262,17 +265,16 @@ class ClientTest(unittest.TestCase):
         """A server that has forgotten the producer may still have the record."""
         topic, lost = self.topic(), False
 
-        def answer(request: httpx.Request) -> httpx.Response:
+        def answer(request: Request, send: Send) -> Response:
             nonlocal lost
-            body = request.content.replace(b'"baseSeq":1', b'"baseSeq":9') if lost else request.content
-            response = httpx.request(request.method, request.url, headers=request.headers, content=body)
+            body = request.body.replace(b'"baseSeq":1', b'"baseSeq":9') if lost else request.body
+            response = send(replace(request, body=body))
             if b'"baseSeq":1' in body:
                 lost = True
-                raise httpx.ReadError("reset")
+                raise ConnectionResetError
             return response
 
-        transport = httpx.MockTransport(answer)
-        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, transport=transport) as log:
+        with self.assertRaises(oncelog.Error) as raised, Client(self.server.url, intercept=answer) as log:
             for n in range(3):
                 log.send(topic, n).exception()
         self.assertEqual((raised.exception.code, raised.exception.outcome), ("out-of-order-sequence", "unknown"))

@@ -6,11 +6,11 @@ import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-import httpx
+from intercepts import after, lost
 from test_calls import Case
 from test_guarantees import pose_as_gateway, transact
 
-from oncelog import AsyncClient, Client
+from oncelog import AsyncClient, Client, Request, Response
 
 WRITES = {
     "append": lambda log, topic: log.append(topic, 1),
@@ -20,19 +20,20 @@ WRITES = {
 }
 
 
-def once_stored(act: Callable[[], object]) -> dict[str, list]:
-    """Returns event hooks that act when a write is stored, before the client has read the response's body."""
+def once_stored(act: Callable[[], object]) -> Callable:
+    """Returns an `intercept` that acts when a write is stored, before the client has its response."""
 
-    def hook(response: httpx.Response) -> None:
-        if response.url.path.endswith(("/batches", "/records", "/transactions")):
+    def hook(request: Request, response: Response) -> None:
+        pose_as_gateway(request, response)  # so that an append without a key uses the pool of ids
+        if request.path.endswith(("/batches", "/records", "/transactions")):
             act()
 
-    return {"response": [hook, pose_as_gateway]}  # so that an append without a key uses the pool of ids
+    return after(hook)
 
 
 class ClosingTest(Case):
     def interrupted_by(self, act: Callable[[Client], object]) -> Client:
-        log = self.client(self.server.url, give_up_after=math.inf, event_hooks=once_stored(lambda: act(log)))
+        log = self.client(self.server.url, give_up_after=math.inf, intercept=once_stored(lambda: act(log)))
         return log
 
     def test_write_gets_its_result_and_then_closes_the_connections(self) -> None:
@@ -54,7 +55,7 @@ class ClosingTest(Case):
         def close_and_lose_response(log: Client) -> None:
             self.assertFalse(log._producer.closed, "the write was retried after close")
             log.close()  # in the write's own thread, as a signal handler would
-            raise httpx.ReadError("reset")
+            raise lost()
 
         for kind, write in WRITES.items():
             with self.subTest(kind):
@@ -84,7 +85,7 @@ class ClosingTest(Case):
 
     def test_async_close_waits_for_the_append_of_another_task(self) -> None:
         topic, released = self.topic(), threading.Event()
-        log = AsyncClient(self.server.url, event_hooks=once_stored(lambda: released.wait(60)))
+        log = AsyncClient(self.server.url, intercept=once_stored(lambda: released.wait(60)))
 
         async def main() -> None:
             append, close = asyncio.create_task(log.append(topic, 1)), asyncio.create_task(log.close())

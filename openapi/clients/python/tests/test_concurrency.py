@@ -9,6 +9,7 @@ from unittest import mock
 
 import httpx
 import test_worker
+from intercepts import json_of, respond
 
 from oncelog import AsyncClient
 from oncelog._limits import Limits
@@ -36,15 +37,12 @@ class Case(test_worker.Case):
             self.assertFalse(self.stop.wait(0.02), "the time is up")
 
     def progress(self, topic):
-        partitions = httpx.get(f"{self.server.url}/topics/{topic}/consumers/c").json().get("partitions", [])
+        partitions = self.http.get(f"/topics/{topic}/consumers/c").json().get("partitions", [])
         return [(p["nextOffset"], p.get("done", "")) for p in partitions]
 
     def intercepted(self, change):
         """Returns a client whose requests go to `change` first, with a function that passes them on."""
-        real = httpx.HTTPTransport()
-        self.addCleanup(real.close)
-        transport = httpx.MockTransport(lambda request: change(request, lambda: real.handle_request(request)))
-        return self.client(self.server.url, transport=transport)
+        return self.client(self.server.url, intercept=lambda request, send: change(request, lambda: send(request)))
 
 
 class CommitTest(Case):
@@ -52,10 +50,10 @@ class CommitTest(Case):
         topic, refused = self.keyed("abc"), []
 
         def refuse_ranges(request, pass_on):
-            if b'"done"' not in request.content:
+            if b'"done"' not in request.body:
                 return pass_on()
             refused.append(request)
-            return httpx.Response(422, json={"code": "invalid-argument", "detail": "full", "outcome": "not-applied"})
+            return respond(422, json={"code": "invalid-argument", "detail": "full", "outcome": "not-applied"})
 
         worker = self.background(topic, lambda record: 1 / (record.key != "b"), self.intercepted(refuse_ranges))
         self.wait_for(lambda: refused and self.progress(topic) == [(1, "")])
@@ -69,11 +67,11 @@ class FailureTest(Case):
         self.log.close_topic(topic)
 
         def hold_the_first(request, pass_on):
-            if request.url.path != "/transactions":
+            if request.path != "/transactions":
                 return pass_on()
             self.wait_for(lambda: sum("has failed" in line for line in said.output) == 8)
-            sizes.append(letters := request.content.count(b"oncelog-origin"))
-            return httpx.Response(413) if letters > most_letters else pass_on()
+            sizes.append(letters := request.body.count(b"oncelog-origin"))
+            return respond(413) if letters > most_letters else pass_on()
 
         def handle(_):
             failed.wait()
@@ -146,8 +144,8 @@ class PromptTest(Case):
 
             def note(request, pass_on, claimed=claimed):
                 answer = pass_on()
-                if request.url.path.endswith("/claim"):
-                    claimed += json.loads(answer.read())["claims"]
+                if request.path.endswith("/claim"):
+                    claimed += json_of(answer)["claims"]
                 return answer
 
             worker = self.background(topic, lambda _: None, self.intercepted(note), concurrency=concurrency)
@@ -170,10 +168,10 @@ class PromptTest(Case):
         topic, out, commits = self.topic(partitions=3), self.topic("out", partitions=3), []
 
         def note(request, pass_on):
-            if request.url.path == "/transactions" and b"appends" in request.content:
-                commits.append(len(json.loads(request.content)["commits"]))
-                if b'"refused"' in request.content and commits[-1] > 1:
-                    return httpx.Response(413, json={"code": "too-large", "detail": "", "outcome": "not-applied"})
+            if request.path == "/transactions" and b"appends" in request.body:
+                commits.append(len(json_of(request)["commits"]))
+                if b'"refused"' in request.body and commits[-1] > 1:
+                    return respond(413, json={"code": "too-large", "detail": "", "outcome": "not-applied"})
             return pass_on()
 
         def handle(record, tx):
@@ -243,7 +241,7 @@ class OptionTest(Case):
     def test_serial_worker_sends_no_ranges(self):
         topic, bodies = self.keyed("ab"), []
         self.log.close_topic(topic)
-        log = self.intercepted(lambda request, pass_on: bodies.append(request.content) or pass_on())
+        log = self.intercepted(lambda request, pass_on: bodies.append(request.body) or pass_on())
         log.work(topic, "c", lambda _: None, concurrency=1)
         commit = {"nextOffset": 2, "generation": mock.ANY, "within": mock.ANY}
         self.assertIn(commit, [json.loads(body) for body in bodies if body])

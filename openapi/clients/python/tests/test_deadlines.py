@@ -8,27 +8,26 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from unittest import mock
 
-import httpx
+from intercepts import respond
 from test_calls import Case
 
 from oncelog import Client, Error
 from oncelog._request_lock import RequestLock
 
 
-class Outage(httpx.HTTPTransport):
+class Outage:
     """The first request to a route hangs until `end` is set, and then fails."""
 
     def __init__(self, route: str) -> None:
-        super().__init__()
         self.route, self.began, self.end = route, threading.Event(), threading.Event()
 
-    def handle_request(self, request: httpx.Request) -> httpx.Response:
-        if self.began.is_set() or self.route not in request.url.path:
-            return super().handle_request(request)
+    def __call__(self, request, send):
+        if self.began.is_set() or self.route not in request.path:
+            return send(request)
 
         self.began.set()
         self.end.wait(60)
-        return httpx.Response(502)
+        return respond(502)
 
 
 class DeadlineTest(Case):
@@ -36,7 +35,7 @@ class DeadlineTest(Case):
         for route in ("topics", "producers"):
             with self.subTest(route):
                 topic, outage = self.topic(route, partitions=2), Outage(f"/{route}")
-                log = self.client(self.server.url, transport=outage)
+                log = self.client(self.server.url, intercept=outage)
 
                 with mock.patch.object(log._server, "deadline", time.monotonic):
                     old = [log.send(topic, "x" * 300_000, partition=0) for _ in range(4)]
@@ -55,7 +54,7 @@ class DeadlineTest(Case):
             with self.subTest(**options):
                 outage = Outage("/producers")
                 outage.end.set()
-                log = Client(self.server.url, transport=outage, **options)
+                log = Client(self.server.url, intercept=outage, **options)
 
                 # The retry is due after the record's deadline, so only a request with a new deadline would succeed.
                 times = [time.monotonic() + 600, *[math.inf] * 9]
@@ -67,7 +66,7 @@ class DeadlineTest(Case):
     def test_records_that_have_waited_survive_one_failed_request_for_an_id(self) -> None:
         topic, outage = self.topic(), Outage("/producers")
         outage.end.set()
-        log = self.client(self.server.url, transport=outage)
+        log = self.client(self.server.url, intercept=outage)
 
         for value, seconds_left in (("first id", 0), ("overdue", 0), ("almost overdue", 0.09)):
             outage.began.clear()
@@ -84,7 +83,7 @@ class DeadlineTest(Case):
             with self.subTest(route):
                 topic, outage = self.topic(route), Outage(f"/{route}")
                 outage.end.set()
-                log = Client(self.server.url, transport=outage, producer=topic, resume=True)
+                log = Client(self.server.url, intercept=outage, producer=topic, resume=True)
 
                 times = [time.monotonic(), *[math.inf] * 9]  # only the record is overdue
                 with mock.patch.object(log._server, "deadline", side_effect=times), log:
@@ -96,7 +95,7 @@ class DeadlineTest(Case):
     def test_deadline_for_an_id_is_renewed_once_in_an_outage(self) -> None:
         topic, outage = self.topic(), Outage("/producers")
         outage.end.set()
-        log = self.client(self.server.url, transport=outage)
+        log = self.client(self.server.url, intercept=outage)
 
         for renewed in (time.monotonic(), math.inf):
             outage.began.clear()

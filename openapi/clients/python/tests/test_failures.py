@@ -8,7 +8,7 @@ from collections import Counter
 from functools import partial
 from unittest import mock
 
-import httpx
+from intercepts import respond
 from test_worker import Case
 
 from oncelog import AsyncClient, Client, Error
@@ -22,24 +22,23 @@ from oncelog._worker.pool_partition import PoolPartition
 KINDS = ("serial", "workers", "concurrent", "transform", "asyncio", "asyncio-concurrent", "asyncio-transform")
 
 
-class Proxy(httpx.HTTPTransport):
+class Proxy:
     """Answers the next requests itself, with the given statuses."""
 
     def __init__(self):
-        super().__init__()
         self.statuses = []
 
-    def handle_request(self, request):
+    def __call__(self, request, send):
         if self.statuses:
-            return httpx.Response(self.statuses.pop(0), text="page not found")
-        return super().handle_request(request)
+            return respond(self.statuses.pop(0), body=b"page not found")
+        return send(request)
 
 
 class RouteTest(Case):
     def setUp(self):
         super().setUp()
         self.proxy = Proxy()
-        self.proxied = self.client(self.server.url, transport=self.proxy)
+        self.proxied = self.client(self.server.url, intercept=self.proxy)
 
     def test_route_that_has_worked_is_retried(self):
         topic = self.topic()
@@ -70,7 +69,7 @@ class RouteTest(Case):
         topic = self.topic(values=[0])
 
         async def follow():
-            async with AsyncClient(self.server.url, transport=self.proxy) as log:
+            async with AsyncClient(self.server.url, intercept=self.proxy) as log:
                 reader = log.read_topic(topic, follow=True)
                 first = await anext(reader)
                 self.proxy.statuses = [404]
@@ -91,48 +90,6 @@ class RouteTest(Case):
             routes = WorkingRoutes()
             routes.note_success("GET", worked)
             self.assertEqual(routes.is_lost_by_proxy("GET", other, 404), is_same, f"{other} after {worked}")
-
-
-class RedirectingProxy(httpx.HTTPTransport):
-    """Redirects the next write, with its path, to a host that serves `page`. Without a page, that is the server."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.redirects_next = False
-        self.page: httpx.Response | None = None
-
-    def handle_request(self, request: httpx.Request) -> httpx.Response:
-        if self.page and request.url.host == "maintenance.test":
-            return self.page
-        if not self.redirects_next or request.method == "GET":
-            return super().handle_request(request)
-
-        self.redirects_next = False
-        location = request.url.copy_with(host="maintenance.test") if self.page else request.url
-        return httpx.Response(302, headers={"Location": str(location)})
-
-
-class RedirectTest(Case):
-    def setUp(self) -> None:
-        super().setUp()
-        self.proxy = RedirectingProxy()
-        self.proxied = self.client(self.server.url, transport=self.proxy, follow_redirects=True)
-
-    def test_maintenance_host_that_keeps_the_path_is_retried(self) -> None:
-        topic = self.topic()
-        for status in (200, 404):
-            for content in ({"html": "Back soon"}, {"json": {"message": "Back soon"}}):
-                self.proxy.redirects_next, self.proxy.page = True, httpx.Response(status, **content)
-                self.proxied.send(topic, status).result()
-        self.assertEqual(self.values(topic), [200, 200, 404, 404])
-
-    def test_redirect_to_the_server_fails_even_on_a_route_that_has_worked(self) -> None:
-        log, first, second = self.proxied, self.topic("1"), self.topic("2")
-        for write in (log.create_topic, partial(log.append, value=1), log.close_topic, log.delete_topic):
-            write(first)
-            self.proxy.redirects_next = True
-            with self.subTest(write), self.assertRaisesRegex(Error, "into a GET"):
-                write(second)
 
 
 class WorkerCase(Case):
@@ -292,7 +249,7 @@ class RetryTest(WorkerCase):
                 def handle(record, topic=topic, seen=seen):
                     seen.append(record.value)
                     if len(seen) == 1:
-                        httpx.delete(f"{self.server.url}/topics/{topic}/partitions/0/records?before=1")
+                        self.http.delete(f"/topics/{topic}/partitions/0/records?before=1")
                         raise RuntimeError("no")
                     self.stop.set()
 

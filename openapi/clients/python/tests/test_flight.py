@@ -3,51 +3,46 @@
 Whatever happens, each record is stored once and in order, or fails with an error whose outcome is true.
 """
 
-import json
 import threading
 import time
 from contextlib import suppress
 from unittest import mock
 
-import httpx
+from intercepts import json_of, lost, respond
 from test_calls import Case
 
-from oncelog import Client, Error
+from oncelog import Client, Error, Request, Response
+from oncelog._transport.messages import NoResponse
 
 BATCH = 3  # records
 
 
-class Network(httpx.HTTPTransport):
+class Network:
     """Gives each batch to `fate(network, request, batch)`, which returns the answer or raises."""
 
     def __init__(self, fate):
-        super().__init__()
         self.fate, self.open, self.delayed = fate, threading.Event(), []
 
-    def handle_request(self, request):
-        if not request.url.path.endswith("/batches"):
+    def __call__(self, request, send):
+        self.deliver = send
+        if not request.path.endswith("/batches"):
             self.open.wait(60)  # until all records are queued, so that the batches are full
             return self.deliver(request)
-        return self.fate(self, request, json.loads(request.content))
-
-    def deliver(self, request):
-        answer = super().handle_request(request)
-        answer.read()
-        return answer
+        return self.fate(self, request, json_of(request))
 
     def deliver_delayed(self):
         while self.delayed:
-            with suppress(httpx.TransportError, IndexError):
+            with suppress(NoResponse, IndexError):
                 self.deliver(self.delayed.pop(0))
 
 
 def lose():
-    raise httpx.ReadError("reset")
+    raise lost()
 
 
-def refusal(status: int, code: str, retry_after: int = 0) -> httpx.Response:
+def refusal(status: int, code: str, retry_after: int = 0) -> Response:
     problem = {"code": code, "detail": "", "outcome": "not-applied", "retryable": status == 503}
-    return httpx.Response(status, json=problem, headers={"Retry-After": str(retry_after)})
+    return respond(status, json=problem, headers={"Retry-After": str(retry_after)})
 
 
 class FlightTest(Case):
@@ -65,7 +60,7 @@ class FlightTest(Case):
     def send(self, topic, fate, count, bad=(), **options):
         """Sends the numbers below `count`. Returns the client, its network, and the records' futures."""
         network = Network(fate)
-        log = Client(self.server.url, transport=network, **options)
+        log = Client(self.server.url, intercept=network, **options)
         self.addCleanup(log.close)
         headers = dict.fromkeys(bad, {"no text": 1})
         sent = [log.send(topic, n, partition=0, headers=headers.get(n)) for n in range(count)]
@@ -89,7 +84,7 @@ class FlightTest(Case):
         return sorted(offsets)
 
     def expire(self, topic, batch):
-        self.log._server.http.delete(f"/topics/{topic}/partitions/0/producers/{batch['pid']}")
+        self.http.delete(f"/topics/{topic}/partitions/0/producers/{batch['pid']}")
 
     def test_five_in_flight_and_no_more(self):
         """The first answer is held until the four batches behind it are stored."""
@@ -149,21 +144,21 @@ class FlightTest(Case):
     def test_copies_of_refused_requests_arrive_after_the_client_has_given_up(self) -> None:
         together = threading.Barrier(2)
 
-        def fate(network: Network, request: httpx.Request, batch: dict[str, int]) -> httpx.Response:
+        def fate(network: Network, request: Request, batch: dict[str, int]) -> Response:
             if batch["epoch"] == 0:  # the first two batches, which are in flight together
                 network.delayed.append(request)
                 together.wait(60)
             return refusal(503, "not-ready", retry_after=3600)
 
         _, network, sent = self.send(topic := self.topic(), fate, 3 * BATCH)
-        network.delayed.sort(key=lambda request: json.loads(request.content)["baseSeq"])
+        network.delayed.sort(key=lambda request: json_of(request)["baseSeq"])
         network.deliver_delayed()
         self.assertEqual(self.check(topic, sent), list(range(2 * BATCH)))
 
     def test_outcome_of_a_final_error_after_a_retryable_refusal(self) -> None:
         topic = self.topic()
         for last, outcome in [
-            (httpx.ProxyError("403"), "unknown"),
+            (NoResponse("a proxy forbids it", may_be_sent=False, retryable=False), "unknown"),
             (refusal(403, "forbidden"), "unknown"),
             (refusal(422, "invalid-argument"), "not-applied"),
         ]:
@@ -186,7 +181,7 @@ class FlightTest(Case):
     def test_batches_that_are_too_large_are_split_in_place(self):
         def fate(network, request, batch):
             if batch["baseSeq"] % 2 and len(batch["records"]) == BATCH:
-                return httpx.Response(413, json={"code": "too-large", "detail": "", "outcome": "not-applied"})
+                return respond(413, json={"code": "too-large", "detail": "", "outcome": "not-applied"})
             return network.deliver(request)
 
         for name in (None, "split"):
@@ -196,7 +191,7 @@ class FlightTest(Case):
     def test_producer_expires_before_the_retry(self):
         def fate(network, request, batch):
             answer = network.deliver(request)
-            if answer.is_success:
+            if answer.status == 200:
                 self.expire(topic, batch), lose()
             return answer
 

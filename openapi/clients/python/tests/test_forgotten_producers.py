@@ -4,37 +4,33 @@ import itertools
 from contextlib import suppress
 
 import httpx
+from intercepts import lost, respond
 from test_guarantees import WarningsCase
 
 from oncelog import Error
 
 
-class Proxy(httpx.HTTPTransport):
+class Proxy:
     """Treats each of the next batches with one of `faults`, which gets a function that passes the request on."""
 
     def __init__(self):
-        super().__init__()
         self.faults = iter(())
 
-    def handle_request(self, request):
-        def pass_on():
-            (response := httpx.HTTPTransport.handle_request(self, request)).read()
-            return response
-
-        fault = next(self.faults, None) if request.url.path.endswith("/batches") else None
-        return fault(pass_on) if fault else pass_on()
+    def __call__(self, request, send):
+        fault = next(self.faults, None) if request.path.endswith("/batches") else None
+        return fault(lambda: send(request)) if fault else send(request)
 
 
 def refusal(code, **problem):
-    return lambda _: httpx.Response(409, json={"code": code, "detail": "", "outcome": "not-applied", **problem})
+    return lambda _: respond(409, json={"code": code, "detail": "", "outcome": "not-applied", **problem})
 
 
 def unavailable(_):
-    return httpx.Response(503)
+    return respond(503)
 
 
 def too_large(_):
-    return httpx.Response(413)
+    return respond(413)
 
 
 class ForgottenProducerTest(WarningsCase):
@@ -42,7 +38,7 @@ class ForgottenProducerTest(WarningsCase):
         super().setUp()
         self.topic(partitions=2)
         self.proxy = Proxy()
-        self.sender = self.client(self.server.url, transport=self.proxy)
+        self.sender = self.client(self.server.url, intercept=self.proxy)
 
     def send(self, value, *faults, partition=0):
         """Returns the code and the outcome of the record's error, or None if it is acknowledged."""
@@ -60,7 +56,7 @@ class ForgottenProducerTest(WarningsCase):
     def store_and_expire(self, pass_on):
         pass_on()
         self.expire()
-        raise httpx.ReadError("the response is lost")
+        raise lost()
 
     def test_stored_batch_keeps_an_unknown_outcome_after_a_413(self):
         self.assertEqual(self.send("first", self.store_and_expire, too_large), ("foreign-answer", "unknown"))
@@ -101,6 +97,6 @@ class ForgottenProducerTest(WarningsCase):
         self.assertEqual(len(self.warnings("with a new producer id")), 1)
 
     def test_new_ids_end_at_the_deadline(self):
-        self.sender = self.client(self.server.url, transport=self.proxy, give_up_after=0.5)
+        self.sender = self.client(self.server.url, intercept=self.proxy, give_up_after=0.5)
         self.proxy.faults = itertools.repeat(refusal("unknown-producer-id"))
         self.assertEqual(self.send("first"), ("unknown-producer-id", "not-applied"))

@@ -9,10 +9,10 @@ from logging import WARNING
 from pathlib import Path
 from unittest import mock
 
-import httpx
+from intercepts import after, before, lost
 from test_calls import Case
 
-from oncelog import AsyncClient, Client, Error
+from oncelog import AsyncClient, Client, Error, Request, Response
 from oncelog._runtime.logs import await_reports
 
 
@@ -21,9 +21,9 @@ def transact(log: Client, topic: str, value: object) -> None:
         tx.send(topic, value)
 
 
-def pose_as_gateway(response: httpx.Response) -> None:
-    """An event hook. The client recognises a gateway by topics that have no creation time."""
-    response._content = response.read().replace(b'"createdAt"', b'"other"')
+def pose_as_gateway(_: Request, response: Response) -> None:
+    """A hook for `after`. The client recognises a gateway by topics that have no creation time."""
+    response.body = response.body.replace(b'"createdAt"', b'"other"')
 
 
 class WarningsCase(Case):
@@ -41,11 +41,11 @@ class WarningsCase(Case):
 
 
 class FenceTest(WarningsCase):
-    def named(self, **event_hooks: list) -> Client:
-        return self.client(self.server.url, producer=self.name, event_hooks=event_hooks)
+    def named(self, intercept=None) -> Client:
+        return self.client(self.server.url, producer=self.name, intercept=intercept)
 
     def take_over(self) -> None:
-        self.log._server.http.put(f"/producers/{self.name}").raise_for_status()
+        self.http.put(f"/producers/{self.name}").raise_for_status()
 
     def test_replaced_producer_cannot_send_append_or_transact(self) -> None:
         topic, old = self.topic(), self.named()
@@ -82,7 +82,7 @@ class FenceTest(WarningsCase):
         self.assertEqual(self.values(topic), ["first"])
 
     def test_append_with_a_pooled_id_is_fenced(self) -> None:
-        topic, old = self.topic(), self.named(response=[pose_as_gateway])
+        topic, old = self.topic(), self.named(after(pose_as_gateway))
         old.place(topic)
         self.take_over()
 
@@ -91,7 +91,7 @@ class FenceTest(WarningsCase):
 
     def test_first_transactions_claim_the_name_once(self) -> None:
         requests = []
-        topic, old, new = self.topic(), self.named(), self.named(request=[requests.append])
+        topic, old, new = self.topic(), self.named(), self.named(before(requests.append))
         transact(old, topic, "old")
 
         with ThreadPoolExecutor(4) as threads:
@@ -104,16 +104,17 @@ class FenceTest(WarningsCase):
         self.assertEqual(raised.exception.outcome, "not-applied")
 
     def test_transaction_is_not_applied_if_its_claim_gets_no_response(self) -> None:
-        def lose_claim(response: httpx.Response) -> None:
-            if response.request.method == "PUT":
-                raise httpx.ReadError("reset")
+        faults = [lost()]
+
+        def lose_claim(request: Request, _: Response) -> None:
+            if request.method == "PUT" and faults:
+                raise faults.pop()
 
         topic = self.topic()
-        log = self.client(self.server.url, producer=self.name, give_up_after=0, event_hooks={"response": [lose_claim]})
+        log = self.client(self.server.url, producer=self.name, give_up_after=0, intercept=after(lose_claim))
 
         with self.assertCode("unreachable") as raised:
             transact(log, topic, "first")
-        log._server.http.event_hooks["response"].clear()
         transact(log, topic, "second")
 
         self.assertEqual((raised.exception.outcome, self.values(topic)), ("not-applied", ["second"]))
@@ -121,7 +122,7 @@ class FenceTest(WarningsCase):
     def test_transactions_go_on_with_one_warning_if_the_claim_is_refused(self) -> None:
         requests = []
         topic = self.topic()
-        log = self.client(self.server.url, producer="not a valid name", event_hooks={"request": [requests.append]})
+        log = self.client(self.server.url, producer="not a valid name", intercept=before(requests.append))
 
         transact(log, topic, 1)
         transact(log, topic, 2)
@@ -146,7 +147,7 @@ class FenceTest(WarningsCase):
         transact(holder, self.topic(), "raises if the name was claimed again")
 
     def test_ignored_fence_gives_one_warning(self) -> None:
-        topic, log = self.topic(), self.named(request=[lambda request: request.headers.pop("Producer-Fence", None)])
+        topic, log = self.topic(), self.named(before(lambda request: request.headers.pop("Producer-Fence", None)))
 
         transact(log, topic, 1)
         log.append(topic, 2)
@@ -198,11 +199,10 @@ class LossTest(WarningsCase):
         self.roll_back()
 
     def expire_producers(self) -> None:
-        http = self.log._server.http
         for partition in 0, 1:
             url = f"/topics/{self.name}/partitions/{partition}/producers"
-            for producer in http.get(url).json()["items"]:
-                http.delete(f"{url}/{producer['pid']}").raise_for_status()
+            for producer in self.http.get(url).json()["items"]:
+                self.http.delete(f"{url}/{producer['pid']}").raise_for_status()
 
     def assert_goes_on(self, reported_loss: int | None) -> None:
         with suppress(Error):  # the outcome is unknown if the first attempt takes a connection from before the restart
@@ -234,7 +234,7 @@ class LossTest(WarningsCase):
         self.assert_goes_on(reported_loss=27)
 
     def test_gateway_that_expects_sequence_0_proves_no_loss(self) -> None:
-        self.log = self.client(self.server.url, event_hooks={"response": [pose_as_gateway]})
+        self.log = self.client(self.server.url, intercept=after(pose_as_gateway))
         self.keep_only_the_id()
         self.assert_goes_on(reported_loss=None)
 

@@ -63,7 +63,7 @@ class Case(test_concurrency.Case):
         released = threading.Event()
 
         def hold(request, pass_on):
-            if request.url.path.endswith("/batches"):
+            if request.path.endswith("/batches"):
                 released.wait(60)
             return pass_on()
 

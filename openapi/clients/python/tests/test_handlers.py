@@ -83,7 +83,7 @@ class HandlerTest(Case):
         return unstarted
 
     def committed(self):
-        about = self.log._server.http.get(f"/topics/{self.input}/consumers/{self.consumer}").json()
+        about = self.http.get(f"/topics/{self.input}/consumers/{self.consumer}").json()
         return [(p["nextOffset"], p.get("done", "")) for p in about.get("partitions", [{"nextOffset": 0}])]
 
     def assert_stops(self, handler, on_loop, kind, cause, position=0):

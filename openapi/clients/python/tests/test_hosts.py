@@ -16,7 +16,8 @@ HEAD = """
 import asyncio, logging, multiprocessing, os, signal, sys, threading, time
 from oncelog import AsyncClient, Client
 url, topic = os.environ["URL"], os.environ["TOPIC"]
-DISTANT = {"event_hooks": {"request": [lambda _: time.sleep(0.1)]}}
+before = lambda hook: lambda request, send: (hook(request), send(request))[1]
+DISTANT = {"intercept": before(lambda _: time.sleep(0.1))}
 """
 
 PATCH = "from gevent import monkey; monkey.patch_all()"
@@ -47,7 +48,7 @@ class GeventTest(Program):
         """The forks come while the parent sends a request, while it waits for an answer, and while it is idle."""
         code = """
             sent_by = open("requests", "a", buffering=1)
-            log = Client(url, event_hooks={"request": [lambda _: print(os.getpid(), file=sent_by)]})
+            log = Client(url, intercept=before(lambda _: print(os.getpid(), file=sent_by)))
             children = []
             for n in range(8):
                 log.send(topic, n), time.sleep(n * 0.001), children.append(os.fork())
@@ -128,7 +129,7 @@ class ChildrenTest(Program):
             def child():
                 socket.setdefaulttimeout(0.01)
                 answer = threading.Event()
-                log = Client(url, timeout=60, event_hooks={"request": [lambda r: r.method == "GET" or answer.wait()]})
+                log = Client(url, timeout=60, intercept=before(lambda r: r.method == "GET" or answer.wait()))
                 is_default = lambda: signal.getsignal(signal.SIGTERM) == signal.SIG_DFL
                 for see in (lambda sent: sent.result()), (lambda sent: sent.exception()), (lambda sent: log.flush()):
                     answer.set(), (earlier := log.send(topic, 0)).result(), answer.clear()
@@ -161,7 +162,7 @@ class ChildrenTest(Program):
             import oncelog._producer.flush
             oncelog._producer.flush.GRACE = 0.1
             def child():
-                log = Client(url, event_hooks={"request": [lambda _: time.sleep(600)]})
+                log = Client(url, intercept=before(lambda _: time.sleep(600)))
                 thread = threading.Thread(target=log.send, args=(topic, 1))
                 thread.start(), thread.join(), os.kill(os.getpid(), signal.SIGTERM)
             process = multiprocessing.get_context("fork").Process(target=child)
@@ -205,16 +206,10 @@ class LogHandlerTest(Program):
         code = """
             store = lambda text: log.send(topic, text)
             logging.info("hello"), log.flush(), list(log.read_topic(topic, contains="private"))
-            logging.getLogger("httpx").info("of another client")
+            logging.getLogger("urllib3.connectionpool").info("of another client")
         """
         self.run_program(topic := self.topic(), HEAD, self.HANDLER, code)
         self.assertEqual(self.values(topic), ["hello", "of another client"])
-
-    @unittest.skipIf(sys.version_info < (3, 11), "httpx2 needs Python 3.11")
-    def test_requests_with_httpx2_are_not_logged(self):
-        code = "store = lambda text: log.send(topic, text); logging.info('hello'); log.flush(); os._exit(0)"
-        said = self.run_program(topic := self.topic(), "import httpx2; httpx2.alias_httpx()", HEAD, self.HANDLER, code)
-        self.assertEqual((said, self.values(topic)), ("hello\n", ["hello"]))
 
     def test_failure_of_a_failure_is_not_logged(self):
         code = "store = lambda text: log.send(topic, text * 10); logging.info('refused')"
@@ -223,12 +218,11 @@ class LogHandlerTest(Program):
 
     def test_handler_may_wait_while_the_sender_warns(self):
         code = """
-            import httpx
-            faults = [httpx.ConnectError("refused")]
+            faults = [ConnectionError("refused")]
             def fail_once(request):
-                if faults and request.url.path.endswith("/batches"):
+                if faults and request.path.endswith("/batches"):
                     raise faults.pop()
-            log = Client(url, event_hooks={"request": [fail_once]})
+            log = Client(url, intercept=before(fail_once))
             store = lambda text: log.send(topic, text).result()
             logging.info("hello")
         """
@@ -237,17 +231,16 @@ class LogHandlerTest(Program):
 
     def test_handler_may_wait_while_place_claims_the_name(self):
         code = """
-            import httpx
-            faults = [httpx.ConnectError("refused")]
+            faults = [ConnectionError("refused")]
             def fail_once(request):
                 if faults and request.method == "PUT":
                     raise faults.pop()
-            log = Client(url, producer=topic, event_hooks={"request": [fail_once]})
+            log = Client(url, producer=topic, intercept=before(fail_once))
             store = lambda text: log.send(topic, text).result(30)
             log.place(topic)
         """
         self.run_program(topic := self.topic(), HEAD, self.HANDLER, code)
-        self.assertRegex("".join(self.values(topic)), "refused .*; trying again$")
+        self.assertRegex("".join(self.values(topic)), "refused.*; trying again$")
 
     def test_handler_may_wait_while_the_token_is_suspect(self):
         code = """
@@ -300,7 +293,7 @@ class InterruptTest(Program):
         head = """
             from oncelog._producer.partition_sender import Sender
             signal.signal(signal.SIGINT, signal.default_int_handler)
-            drain, hang = Sender.drain, {"event_hooks": {"request": [lambda _: time.sleep(600)]}}
+            drain, hang = Sender.drain, {"intercept": before(lambda _: time.sleep(600))}
             Sender.drain = lambda *args: (print("waiting"), drain(*args))[1]
         """
         in_asyncio = """
@@ -323,7 +316,7 @@ class InterruptTest(Program):
             def interrupted(thread):
                 raise KeyboardInterrupt
             async def main():
-                async with AsyncClient(url, event_hooks={"request": [lambda _: time.sleep(600)]}) as log:
+                async with AsyncClient(url, intercept=before(lambda _: time.sleep(600))) as log:
                     asyncio.create_task(log.send(topic, 1))
                     await asyncio.sleep(0)
                     threading.Thread.start = interrupted

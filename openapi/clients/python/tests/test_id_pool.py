@@ -3,7 +3,6 @@
 With ONCELOG_TEST_KAFKA, the tests use a gateway. Otherwise a single server describes its topics as a gateway does.
 """
 
-import json
 import logging
 import multiprocessing
 import os
@@ -11,29 +10,31 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from typing import Any
 from unittest import mock
 from uuid import uuid4
 
-import httpx
+from intercepts import after, json_of, respond
 from test_calls import Case
+from test_guarantees import pose_as_gateway
 
-from oncelog import Client, Error
+from oncelog import Client, Error, Request, Response
 from oncelog._producer.producer_id import NEEDS_NEW_ID
 from oncelog._record import partition_of
 
 BROKERS = os.environ.get("ONCELOG_TEST_KAFKA")
 
-Send = Callable[[httpx.Request], httpx.Response]
-Proxy = Callable[[httpx.Request, Send], httpx.Response]
+Send = Callable[[Request], Response]
+Proxy = Callable[[Request, Send], Response]
 
 
-def is_append(request: httpx.Request) -> bool:
-    return request.url.path.endswith("/batches")
+def is_append(request: Request) -> bool:
+    return request.path.endswith("/batches")
 
 
-def refusal(status: int, code: str, retryable: bool = False) -> httpx.Response:
-    return httpx.Response(status, json={"code": code, "detail": "", "outcome": "not-applied", "retryable": retryable})
+def refusal(status: int, code: str, retryable: bool = False) -> Response:
+    return respond(status, json={"code": code, "detail": "", "outcome": "not-applied", "retryable": retryable})
 
 
 def wait_until(condition: Callable[[], object]) -> None:
@@ -60,19 +61,12 @@ class IdPoolTest(Case):
     def gateway(self, proxy: Proxy = lambda request, send: send(request), **options: Any) -> Client:
         """Returns a client of a gateway, whose requests go through `proxy`."""
 
-        def send(request: httpx.Request) -> httpx.Response:
-            with httpx.HTTPTransport(verify=False) as transport:
-                response = transport.handle_request(request)
-                body = json.loads(response.read())
-            body.pop("createdAt", None)
-            return httpx.Response(response.status_code, json=body)
-
-        def handle(request: httpx.Request) -> httpx.Response:
+        def intercept(request: Request, send: Send) -> Response:
             if is_append(request):
-                self.appends.append({**json.loads(request.content), "key": request.headers.get("Idempotency-Key")})
-            return proxy(request, send)
+                self.appends.append({**json_of(request), "key": request.headers.get("Idempotency-Key")})
+            return proxy(request, partial(after(pose_as_gateway), send=send))
 
-        return self.client(self.server.url, transport=httpx.MockTransport(handle), **options)
+        return self.client(self.server.url, intercept=intercept, **options)
 
     def sent(self, field: str) -> list[Any]:
         return [append.get(field) for append in self.appends]
@@ -96,9 +90,9 @@ class IdPoolTest(Case):
         self.assertLessEqual(len(set(self.sent("pid"))), 8)
 
     def test_retry_is_a_duplicate(self) -> None:
-        def lose_first_response(request: httpx.Request, send: Send) -> httpx.Response:
+        def lose_first_response(request: Request, send: Send) -> Response:
             response = send(request)
-            return httpx.Response(502) if is_append(request) and len(self.appends) == 1 else response
+            return respond(502) if is_append(request) and len(self.appends) == 1 else response
 
         topic, log = self.topic(), self.gateway(lose_first_response)
 
@@ -108,10 +102,10 @@ class IdPoolTest(Case):
     def test_late_request_of_a_call_that_gave_up_does_not_replace_the_next_call(self) -> None:
         held = []
 
-        def deliver_first_request_late(request: httpx.Request, send: Send) -> httpx.Response:
+        def deliver_first_request_late(request: Request, send: Send) -> Response:
             if is_append(request) and not held:
                 held.append(request)
-                return httpx.Response(504)
+                return respond(504)
             if is_append(request):
                 send(held[0])
             return send(request)
@@ -153,9 +147,9 @@ class IdPoolTest(Case):
     def test_id_that_the_server_does_not_know_is_replaced(self) -> None:
         wrong_ids = [{"pid": 2**51, "epoch": 0}]
 
-        def issue_a_wrong_id(request: httpx.Request, send: Send) -> httpx.Response:
-            is_first_id = request.url.path == "/producers" and wrong_ids
-            return httpx.Response(201, json=wrong_ids.pop()) if is_first_id else send(request)
+        def issue_a_wrong_id(request: Request, send: Send) -> Response:
+            is_first_id = request.path == "/producers" and wrong_ids
+            return respond(201, json=wrong_ids.pop()) if is_first_id else send(request)
 
         topic, log = self.topic(), self.gateway(issue_a_wrong_id)
 
@@ -164,10 +158,10 @@ class IdPoolTest(Case):
 
     def test_random_keys_if_no_id_is_issued(self) -> None:
         quota = {"code": "rate-limited", "detail": "used up", "outcome": "not-applied", "retryable": True}
-        for refusal in httpx.Response(403), httpx.Response(429, json=quota, headers={"Retry-After": "60"}):
+        for refusal in respond(403), respond(429, json=quota, headers={"Retry-After": "60"}):
             refuse = mock.Mock(return_value=refusal)
-            topic = self.topic(str(refusal.status_code))
-            log = self.gateway(lambda r, send, refuse=refuse: refuse() if r.url.path == "/producers" else send(r))
+            topic = self.topic(str(refusal.status))
+            log = self.gateway(lambda r, send, refuse=refuse: refuse() if r.path == "/producers" else send(r))
 
             with self.assertLogs("oncelog", "WARNING") as logs:
                 offsets = [log.append(topic, "same").offset for _ in range(3)]
@@ -177,10 +171,10 @@ class IdPoolTest(Case):
     def test_waiting_calls_give_up_with_those_in_flight(self) -> None:
         released = threading.Event()
 
-        def hang(request: httpx.Request, send: Send) -> httpx.Response:
-            if is_append(request) and request.url.path.endswith("/0/batches"):
+        def hang(request: Request, send: Send) -> Response:
+            if is_append(request) and request.path.endswith("/0/batches"):
                 released.wait()
-                return httpx.Response(504)
+                return respond(504)
             return send(request)
 
         topic, log = self.topic(partitions=2), self.gateway(hang, give_up_after=0)
@@ -198,9 +192,9 @@ class IdPoolTest(Case):
     def test_record_that_may_be_stored_is_not_sent_again_with_a_key(self) -> None:
         for code in NEEDS_NEW_ID:
 
-            def refuse_the_retry(request: httpx.Request, send: Send, code: str = code) -> httpx.Response:
+            def refuse_the_retry(request: Request, send: Send, code: str = code) -> Response:
                 response = send(request)
-                faults = {1: httpx.Response(502), 2: refusal(409, code)}
+                faults = {1: respond(502), 2: refusal(409, code)}
                 return faults.get(len(self.appends), response) if is_append(request) else response
 
             self.appends.clear()
@@ -230,8 +224,8 @@ class IdPoolTest(Case):
     def test_call_does_not_wait_for_a_slow_id(self) -> None:
         released, id_requests = threading.Event(), []
 
-        def hold_ids(request: httpx.Request, send: Send) -> httpx.Response:
-            if request.url.path == "/producers":
+        def hold_ids(request: Request, send: Send) -> Response:
+            if request.path == "/producers":
                 id_requests.append(request)
                 released.wait(30)
             return send(request)
@@ -246,8 +240,8 @@ class IdPoolTest(Case):
         self.assertEqual((len(id_requests), len(self.values(topic))), (1, 5))
 
     def test_failed_request_for_an_id_is_repeated(self) -> None:
-        faults = [httpx.Response(502)]
-        log = self.gateway(lambda r, send: faults.pop(0) if r.url.path == "/producers" and faults else send(r))
+        faults = [respond(502)]
+        log = self.gateway(lambda r, send: faults.pop(0) if r.path == "/producers" and faults else send(r))
 
         log.append(self.topic(), 1)
 
@@ -256,8 +250,8 @@ class IdPoolTest(Case):
     def test_calls_behind_stuck_ones_use_keys_and_take_no_more_ids(self) -> None:
         released = threading.Event()
 
-        def hold_pooled(request: httpx.Request, send: Send) -> httpx.Response:
-            if b'"stuck"' in request.content:
+        def hold_pooled(request: Request, send: Send) -> Response:
+            if b'"stuck"' in request.body:
                 released.wait(30)
             return send(request)
 
@@ -275,7 +269,7 @@ class IdPoolTest(Case):
     def test_pool_grows_further_if_a_healthy_partition_falls_behind(self) -> None:
         permits = threading.Semaphore(0)
 
-        def hold(request: httpx.Request, send: Send) -> httpx.Response:
+        def hold(request: Request, send: Send) -> Response:
             if is_append(request):
                 permits.acquire(timeout=60)
             return send(request)
@@ -292,7 +286,7 @@ class IdPoolTest(Case):
 
         self.assertEqual((len(set(acks)), len(set(self.sent("pid"))), set(self.sent("key"))), (12, 11, {None}))
 
-    def keys_of_a_slow_burst(self, give_up_after: float, id_faults: Sequence[httpx.Response] = ()) -> list[bool]:
+    def keys_of_a_slow_burst(self, give_up_after: float, id_faults: Sequence[Response] = ()) -> list[bool]:
         """Tells which of six calls use a key if they share one id, and each takes 30 of the 50 seconds of a wait.
 
         The requests for a second id get `id_faults`, and after those no response.
@@ -301,14 +295,14 @@ class IdPoolTest(Case):
         self.addCleanup((ended := threading.Event()).set)
         released, elapsed, faults = threading.Event(), 0, list(id_faults)
 
-        def take_time(request: httpx.Request, send: Send) -> httpx.Response:
+        def take_time(request: Request, send: Send) -> Response:
             nonlocal elapsed
-            if request.url.path == "/producers" and pool._ids:
+            if request.path == "/producers" and pool._ids:
                 if faults:
                     return faults.pop(0)
                 ended.wait()
-                return httpx.Response(504)
-            if is_append(request) and b'"pid"' in request.content:
+                return respond(504)
+            if is_append(request) and b'"pid"' in request.body:
                 released.wait(60)
                 elapsed += 30
                 end_timed_waits()
@@ -358,24 +352,24 @@ class IdPoolTest(Case):
         self.assertEqual(self.keys_of_a_slow_burst(1000, [throttled]), [False] * 6)
 
     def test_calls_stop_waiting_if_requests_for_ids_keep_failing(self) -> None:
-        faults = [httpx.Response(502) for _ in range(3)]
+        faults = [respond(502) for _ in range(3)]
 
         self.assertEqual(self.keys_of_a_slow_burst(1000, faults), [False] * 2 + [True] * 4)
 
     def test_calls_keep_waiting_after_one_failed_request_for_an_id(self) -> None:
-        self.assertEqual(self.keys_of_a_slow_burst(1000, [httpx.Response(502)]), [False] * 6)
+        self.assertEqual(self.keys_of_a_slow_burst(1000, [respond(502)]), [False] * 6)
 
     def test_calls_wait_again_once_a_request_for_an_id_has_succeeded(self) -> None:
-        id_for_send = httpx.Response(200, json={"pid": 1, "epoch": 0})
-        responses = [httpx.Response(502), httpx.Response(502), id_for_send, httpx.Response(502)]
+        id_for_send = respond(200, json={"pid": 1, "epoch": 0})
+        responses = [respond(502), respond(502), id_for_send, respond(502)]
 
         self.assertEqual(self.keys_of_a_slow_burst(1000, responses), [False] * 6)
 
     def test_pool_leaves_an_id_of_the_quota_for_send(self) -> None:
         quota, used_up = threading.Semaphore(2), threading.Event()
 
-        def limit_ids(request: httpx.Request, send: Send) -> httpx.Response:
-            if request.url.path == "/producers" and not quota.acquire(blocking=False):
+        def limit_ids(request: Request, send: Send) -> Response:
+            if request.path == "/producers" and not quota.acquire(blocking=False):
                 used_up.set()
                 return refusal(429, "rate-limited", retryable=True)
             if is_append(request):
@@ -392,7 +386,7 @@ class IdPoolTest(Case):
     def test_pool_does_not_claim_or_replace_the_name(self) -> None:
         together = threading.Barrier(2)
 
-        def pair(request: httpx.Request, send: Send) -> httpx.Response:
+        def pair(request: Request, send: Send) -> Response:
             if is_append(request):
                 together.wait(30)
             return send(request)
@@ -408,7 +402,7 @@ class IdPoolTest(Case):
 
     def test_log_handler_that_appends_does_not_block_the_call_that_logs(self) -> None:
         self.set_constant("_USUAL_SIZE", 1)
-        topic, faults = self.topic(), [httpx.Response(503)]
+        topic, faults = self.topic(), [respond(503)]
         log = self.gateway(lambda request, send: faults.pop(0) if is_append(request) and faults else send(request))
 
         with self.assertLogs("oncelog", "WARNING"):  # which restores the logger's handlers
@@ -425,5 +419,5 @@ class IdPoolTest(Case):
 
         self.log.append(topic, 1)
 
-        producers = httpx.get(f"{self.server.url}/topics/{topic}/partitions/0/producers").json()["items"]
+        producers = self.http.get(f"/topics/{topic}/partitions/0/producers").json()["items"]
         self.assertEqual(len(producers), 1 if BROKERS else 0)

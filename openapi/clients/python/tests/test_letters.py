@@ -77,7 +77,7 @@ class LetterTest(Case):
         self.assertEqual((self.open_offsets(outbox), self.log.story(inbox, event_id=letter["id"])["offset"]), ([], 0))
 
     def patch(self, topic, **settings):
-        self.log._server.http.patch(f"/topics/{topic}", json=settings).raise_for_status()
+        self.http.patch(f"/topics/{topic}", json=settings).raise_for_status()
 
 
 class EraseTest(Case):

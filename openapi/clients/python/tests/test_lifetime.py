@@ -92,8 +92,8 @@ class LifetimeTest(Case):
         code = """
             import gc
             from oncelog import Client
-            slow = lambda request: request.url.path.endswith("/batches") and time.sleep(1)
-            Client(url, event_hooks={"request": [slow]}).send(topic, 1)
+            slow = lambda request, send: (request.path.endswith("/batches") and time.sleep(1), send(request))[1]
+            Client(url, intercept=slow).send(topic, 1)
             gc.collect()
         """
         self.run_program(topic := self.topic(), code)
@@ -122,7 +122,7 @@ class LifetimeTest(Case):
                 asyncio.create_task(log.send(topic, "x" * 200))
                 while not log._client._parts.producer._buffer._pending:
                     await asyncio.sleep(0)
-            log._client._server.http.event_hooks["request"] = [lambda _: time.sleep(0.5)]
+            log._client._server.http._intercept = lambda request, send: time.sleep(0.5) or send(request)
             asyncio.run(main())
         """
         self.assertIn("too-large", self.run_program(topic, USES["asyncio-send"], cancelled))

@@ -1,18 +1,17 @@
 """A program whose handler has never succeeded offers its partitions to others."""
 
-import json
 import logging
 from unittest import mock
 
-import httpx
 import test_concurrency
+from intercepts import json_of, respond
 
 UNKNOWN_FIELD = {"code": "malformed-request", "detail": "unknown field", "outcome": "not-applied"}
 OFFER_FIELDS = {"offer", "program", "unproven"}
 
 
 def offer_fields_of(request):
-    body = json.loads(request.content or "{}")
+    body = json_of(request)
     return {name: part[name] for part in (body, *body.get("commits", ())) for name in OFFER_FIELDS & part.keys()}
 
 
@@ -27,7 +26,7 @@ class OffersTest(test_concurrency.Case):
         def change(request, pass_on):
             fields = offer_fields_of(request)
             if fields and self.is_old(fields):
-                return httpx.Response(400, json=UNKNOWN_FIELD)
+                return respond(400, json=UNKNOWN_FIELD)
 
             response = pass_on()
             self.accepted.append(fields)
@@ -36,7 +35,7 @@ class OffersTest(test_concurrency.Case):
         return self.intercepted(change)
 
     def offers(self):
-        return [fields["offer"] for fields in self.accepted if "offer" in fields]
+        return sorted({fields["offer"] for fields in self.accepted if "offer" in fields})
 
     def each_kind(self, values=(1,)):
         """Yields the concurrency of each kind of worker, with a closed topic."""
@@ -73,6 +72,13 @@ class OffersTest(test_concurrency.Case):
             self.background(topic, fail_until_offered, self.proxied(), **options).result()
 
             self.assertEqual((self.offers(), set(last_offers)), ([1, 2, 3, 4], {2, 4}))
+
+    def test_renewals_repeat_an_open_offer(self):
+        topic = self.topic(values=[1])
+
+        self.background(topic, mock.Mock(side_effect=ValueError), self.proxied(), lease=1, retry_delay=600)
+
+        self.wait_for(lambda: self.accepted.count({"offer": 1}) >= 3)
 
     def test_program_that_has_succeeded_makes_no_offers(self):
         for concurrency in 1, 4:
@@ -116,8 +122,7 @@ class OffersTest(test_concurrency.Case):
 
         self.background(topic, fail_until_refused, self.proxied(), concurrency=concurrency, retry_delay=0.3).result()
 
-        # A lease whose offer is open must not be used again, because another program could take it during a call.
-        self.assertEqual((self.progress(topic), len(generations)), ([(1, "")], 2 if self.offers() else 1))
+        self.assertEqual((self.progress(topic), len(generations)), ([(1, "")], 1))
 
     def consumer(self, topic):
-        return httpx.get(f"{self.server.url}/topics/{topic}/consumers/c").json()
+        return self.http.get(f"/topics/{topic}/consumers/c").json()

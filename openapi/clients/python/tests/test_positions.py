@@ -3,13 +3,14 @@
 import itertools
 import json
 import random
+import re
 import shutil
 import threading
 import unittest
 from contextlib import suppress
 from pathlib import Path
 
-import httpx
+from intercepts import json_of, query_of, respond
 from test_calls import CHECKOUT, Case
 
 from oncelog import Error
@@ -56,11 +57,7 @@ class RollbackCase(Case):
             self.log.append(topic, value, partition=partition)
 
     def through(self, proxy):
-        return self.client(self.server.url, transport=httpx.MockTransport(proxy))
-
-
-def forward(request):
-    return httpx.request(request.method, request.url, headers=request.headers, content=request.content, timeout=60)
+        return self.client(self.server.url, intercept=proxy)
 
 
 def cursor_after(log, topic, count, cursor=None):
@@ -78,11 +75,11 @@ class ReaderTest(RollbackCase):
         self.append(topic, ["lost"] * 3)
         cursor = cursor_after(self.log, topic, 2, start)
 
-        def roll_back_before_the_page(request):
-            if request.url.params["cursor"] == start:
+        def roll_back_before_the_page(request, send):
+            if query_of(request)["cursor"] == start:
                 self.roll_back()
                 self.append(topic, ["new"] * 4)
-            return forward(request)
+            return send(request)
 
         with self.assertCode("position-lost"):
             next(self.through(roll_back_before_the_page).read_topic(topic, cursor=cursor))
@@ -94,9 +91,9 @@ class ReaderTest(RollbackCase):
         self.snapshot()
         self.append(topic, ["lost"] * 3, partition=1)
 
-        def short_pages(request):
-            request.url = request.url.copy_set_param("limit", 1)
-            return forward(request)
+        def short_pages(request, send):
+            request.target = re.sub("limit=[0-9]+", "limit=1", request.target)
+            return send(request)
 
         cursor = cursor_after(self.through(short_pages), topic, 1, f"{start}~1.2~~{cursor_after(self.log, topic, 7)}")
         self.roll_back()
@@ -128,14 +125,14 @@ class WorkerTest(RollbackCase):
         topic, out, rolled_back = self.topic(values=range(2)), self.topic("out"), threading.Event()
         self.log.close_topic(topic)
 
-        def proxy(request):
-            results = request.content.count(b"result-")
+        def proxy(request, send):
+            results = request.body.count(b"result-")
             if results > 1:
-                return httpx.Response(413)
+                return respond(413)
             if not results or rolled_back.is_set():
-                return forward(request)
+                return send(request)
             self.snapshot()
-            response = forward(request)
+            response = send(request)
             self.roll_back()
             rolled_back.set()
             return response
@@ -150,16 +147,16 @@ class WorkerTest(RollbackCase):
         claims, stored, rolled_back = itertools.count(), threading.Event(), threading.Event()
         self.log.close_topic(topic)
 
-        def proxy(request):
-            if request.url.path.endswith("/claim") and next(claims):
+        def proxy(request, send):
+            if request.path.endswith("/claim") and next(claims):
                 rolled_back.wait(60)  # otherwise the worker would learn that the topic is finished
-            if b"oncelog-origin" in request.content and not stored.is_set():
+            if b"oncelog-origin" in request.body and not stored.is_set():
                 self.snapshot()
-                forward(request).raise_for_status()
+                self.assertEqual(send(request).status, 200)
                 stored.set()
                 request.headers["Idempotency-Key"] = "another"  # so it is refused, like a retry whose key has expired
-            response = forward(request)
-            if request.url.path.endswith("/consumers/c") and stored.is_set() and not rolled_back.is_set():
+            response = send(request)
+            if request.path.endswith("/consumers/c") and stored.is_set() and not rolled_back.is_set():
                 self.roll_back()
                 rolled_back.set()
             return response
@@ -175,11 +172,11 @@ class WorkerTest(RollbackCase):
         for capability, expected in ("positions", {"keep", "after"}), ("other", set()):
             fields = set()
 
-            def proxy(request, fields=fields, capability=capability):
-                fields.update(json.loads(request.content or "{}"))
-                if request.url.path == "/limits":
-                    return httpx.Response(200, text=forward(request).text.replace("positions", capability))
-                return forward(request)
+            def proxy(request, send, fields=fields, capability=capability):
+                fields.update(json_of(request))
+                if request.path == "/limits":
+                    return respond(200, body=send(request).body.replace(b"positions", capability.encode()))
+                return send(request)
 
             self.through(proxy).work(topic, capability, lambda record: int(record.value), **options)
             self.assertEqual(fields & {"keep", "after"}, expected)

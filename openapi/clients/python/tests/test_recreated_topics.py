@@ -3,7 +3,7 @@
 import time
 from unittest import mock
 
-import httpx
+from intercepts import after, before, json_of, respond
 from test_calls import Case
 from test_positions import RollbackCase
 
@@ -31,7 +31,7 @@ def transact(log, topic, key):
     return tx.acks[0]
 
 
-class Gateway(httpx.HTTPTransport):
+class Gateway:
     """Describes topics without their creation time, and with `stale_count` partitions if that is set."""
 
     stale_count = None
@@ -39,20 +39,19 @@ class Gateway(httpx.HTTPTransport):
     lookups = 0
     refuses_writes = False
 
-    def handle_request(self, request):
+    def __call__(self, request, send):
         if self.refuses_writes and request.method == "POST":
-            return httpx.Response(404, json={"code": "unknown-partition", "detail": "none", "outcome": "not-applied"})
+            return respond(404, json={"code": "unknown-partition", "detail": "none", "outcome": "not-applied"})
 
-        response = super().handle_request(request)
-        if request.method != "GET" or request.url.path.count("/") != 2:
+        response = send(request)
+        if request.method != "GET" or request.path.count("/") != 2:
             return response
 
         self.lookups += 1
-        response.read()
-        about = response.json()
+        about = json_of(response)
         del about["createdAt"]
         about["id"] = self.topic_id or about["id"]
-        return httpx.Response(200, json={**about, "partitions": self.stale_count or about["partitions"]})
+        return respond(200, json={**about, "partitions": self.stale_count or about["partitions"]})
 
 
 class StoppedClockCase(Case):
@@ -74,8 +73,8 @@ class RecreatedTopicTest(StoppedClockCase):
         self.gateway = Gateway()
 
     def test_writes_use_the_lower_count_after_one_refusal(self):
-        for write in send, append, transact:
-            for kind, options in ("server", {}), ("gateway", {"transport": Gateway()}):
+        for write in send, transact:
+            for kind, options in ("server", {}), ("gateway", {"intercept": Gateway()}):
                 with self.subTest(write=write.__name__, kind=kind):
                     topic, log = self.topic(write.__name__ + kind, 3), self.client(self.server.url, **options)
                     write(log, topic, KEY_OF_LAST_PARTITION)
@@ -86,6 +85,17 @@ class RecreatedTopicTest(StoppedClockCase):
                         write(log, topic, KEY_OF_LAST_PARTITION)
                     write(log, topic, KEY_OF_LAST_PARTITION)
                     self.assert_spread_over(2, log, topic)
+
+    def test_append_uses_a_new_count_at_once(self):
+        topic = self.topic(partitions=3)
+        for partitions in 2, 5:
+            append(self.log, topic, KEY_OF_LAST_PARTITION)
+            self.http.delete(f"/topics/{topic}").raise_for_status()
+            self.http.put(f"/topics/{topic}", json={"partitions": partitions}).raise_for_status()
+
+            got = [append(self.log, topic, key).partition for key in KEYS]
+
+            self.assertEqual(got, [partition_of(key, partitions) for key in KEYS])
 
     def test_write_to_a_deleted_topic_drops_its_count(self):
         topic, log = self.topic(partitions=3), self.client(self.server.url)
@@ -99,7 +109,7 @@ class RecreatedTopicTest(StoppedClockCase):
 
     @mock.patch("oncelog._topics._MAX_AGE", 1)
     def test_stale_response_does_not_lower_the_count(self):
-        topic, log = self.topic(partitions=3), self.client(self.server.url, transport=self.gateway)
+        topic, log = self.topic(partitions=3), self.client(self.server.url, intercept=self.gateway)
         self.assert_spread_over(3, log, topic)
 
         self.gateway.stale_count = 2
@@ -113,7 +123,7 @@ class RecreatedTopicTest(StoppedClockCase):
         self.assert_spread_over(2, log, topic)
 
     def test_stale_refusal_does_not_move_keys(self):
-        topic, log = self.topic(partitions=3), self.client(self.server.url, transport=self.gateway)
+        topic, log = self.topic(partitions=3), self.client(self.server.url, intercept=self.gateway)
         self.assert_spread_over(3, log, topic)
 
         self.gateway.stale_count = 2
@@ -156,14 +166,14 @@ class RecreatedTopicTest(StoppedClockCase):
         self.assertEqual(self.values(dead), [1])
 
     def test_wrong_partition_number_keeps_the_count(self):
-        topic, log = self.topic(partitions=3), self.client(self.server.url, transport=self.gateway)
+        topic, log = self.topic(partitions=3), self.client(self.server.url, intercept=self.gateway)
         with self.assertCode("unknown-partition"):
             log.append(topic, 1, partition=3)
         self.assert_spread_over(3, log, topic)
         self.assertEqual(self.gateway.lookups, 1)
 
 
-def drop_auto_create_header(response):
+def drop_auto_create_header(_, response):
     """An event hook that makes the server look like one before 0.23."""
     response.headers.pop("Auto-Create", None)
 
@@ -175,10 +185,10 @@ class AutoCreateTest(StoppedClockCase):
 
     def test_keys_stay_in_a_topic_that_returns(self):
         for write in send, append, transact:
-            for kind, hooks in ("new", []), ("old", [drop_auto_create_header]):
+            for kind, intercept in ("new", None), ("old", after(drop_auto_create_header)):
                 with self.subTest(write=write.__name__, server=kind):
                     topic = self.topic(write.__name__ + kind, 3)
-                    log = self.client(self.server.url, event_hooks={"response": hooks})
+                    log = self.client(self.server.url, intercept=intercept)
                     write(log, topic, KEY_OF_LAST_PARTITION)
                     self.now += 61
 
@@ -193,7 +203,7 @@ class AutoCreateTest(StoppedClockCase):
     def test_no_record_is_routed_while_the_server_would_not_create_its_topic(self):
         """The topic could return between the lookup and the write, and would then accept the wrong partition."""
         topic, methods = self.topic(partitions=3), []
-        log = self.client(self.server.url, event_hooks={"request": [lambda request: methods.append(request.method)]})
+        log = self.client(self.server.url, intercept=before(lambda request: methods.append(request.method)))
         self.log.delete_topic(topic)
 
         for write in send, append, transact:
@@ -206,13 +216,12 @@ class AutoCreateTest(StoppedClockCase):
         topic = self.topic(partitions=3)
         self.log.delete_topic(topic)
 
-        def create_again(response):
-            if response.status_code == 404:
+        def create_again(_, response):
+            if response.status == 404:
                 self.log.create_topic(topic, 3)
 
-        hooks = {"response": [create_again]}
         with self.assertCode("unknown-topic"):
-            with Client(self.server.url, producer=topic, resume=True, event_hooks=hooks) as log:
+            with Client(self.server.url, producer=topic, resume=True, intercept=after(create_again)) as log:
                 send(log, topic, KEY_OF_LAST_PARTITION)
 
         self.assertEqual(self.values(topic), [])
@@ -232,11 +241,11 @@ class AutoCreateTest(StoppedClockCase):
 
 class ShrunkTopicTest(StoppedClockCase, RollbackCase):
     def test_writes_recover_after_a_rollback_to_fewer_partitions(self):
-        writes = {self.topic(write.__name__, 2): write for write in (send, append, transact)}
+        writes = {self.topic(write.__name__, 2): write for write in (send, transact)}
         self.snapshot()
         log = self.client(self.server.url)
         for topic, write in writes.items():
-            httpx.patch(f"{self.server.url}/topics/{topic}", json={"partitions": 3}).raise_for_status()
+            self.http.patch(f"/topics/{topic}", json={"partitions": 3}).raise_for_status()
             self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
 
         self.roll_back()

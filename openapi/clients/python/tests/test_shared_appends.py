@@ -294,7 +294,7 @@ class RoutingTest(SharingCase):
     def setUp(self):
         super().setUp()
         self.stale = self.sharing_client()
-        self.log._server.attempt("PATCH", f"/topics/{self.name}", "partitions", json={"partitions": 8})
+        self.http.patch(f"/topics/{self.name}", json={"partitions": 8}).raise_for_status()
 
     def test_server_routes_a_lone_append_by_its_key(self):
         acks = [

@@ -12,8 +12,8 @@ from http import HTTPStatus
 from unittest import mock
 from uuid import uuid4
 
-import httpx
 import test_concurrency
+from intercepts import respond
 from test_guarantees import WarningsCase
 from test_handlers import CONCURRENT, SERIAL, TRANSFORM, WORKERS
 from test_hosts import HEAD, Program
@@ -200,7 +200,7 @@ class HandlerTest(Case):
     def test_log_has_the_reason_for_a_lost_lease(self):
         problem = {"code": "consumer-fenced", "detail": "the member has a twin", "outcome": "not-applied"}
         for kind in SERIAL, CONCURRENT, TRANSFORM:
-            refusals = [httpx.Response(409, json=problem)]
+            refusals = [respond(409, json=problem)]
 
             def refuse_a_commit(request, pass_on, refusals=refusals):
                 return refusals.pop() if refusals and request.method == "PUT" else pass_on()
@@ -457,7 +457,7 @@ class ExitTest(Program):
     def test_write_that_fails_after_its_loop_is_logged(self):
         code = """
             loop_ended = threading.Event()
-            log = AsyncClient(url, event_hooks={"request": [lambda _: loop_ended.wait(60)]})
+            log = AsyncClient(url, intercept=before(lambda _: loop_ended.wait(60)))
             asyncio.run(start(log.append, 1))
             loop_ended.set()
         """
@@ -466,13 +466,12 @@ class ExitTest(Program):
 
     def test_exit_gives_up_on_queued_writes_in_an_outage(self):
         code = """
-            import httpx
             loop_ended, requests = threading.Event(), threading.Semaphore(1)
-            def fail_once_and_hang(_):
+            def fail_once_and_hang(*_):
                 loop_ended.wait(60), requests.acquire()
-                raise httpx.ConnectError("refused")
+                raise ConnectionError
 
-            log = AsyncClient(url, give_up_after=0, transport=httpx.MockTransport(fail_once_and_hang))
+            log = AsyncClient(url, give_up_after=0, intercept=fail_once_and_hang)
             log._pool._limit = 1
             asyncio.run(start(lambda topic, n: log.append_each(topic, [n], idempotency_key_from="digest"), 5))
             loop_ended.set()
@@ -482,7 +481,7 @@ class ExitTest(Program):
 
     def test_cancelled_write_does_not_delay_the_exit(self):
         code = """
-            log = AsyncClient(url, event_hooks={"request": [lambda _: time.sleep(600)]})
+            log = AsyncClient(url, intercept=before(lambda _: time.sleep(600)))
             async def main():
                 await asyncio.gather(asyncio.wait_for(log.append(topic, 1), 0.01), return_exceptions=True)
             asyncio.run(main())
@@ -505,7 +504,7 @@ class ExitTest(Program):
             import gc, weakref
             class Value(dict): pass
             values, loops_closed = [], threading.Event()
-            log = AsyncClient(url, event_hooks={"request": [lambda _: loops_closed.wait(60)]})
+            log = AsyncClient(url, intercept=before(lambda _: loops_closed.wait(60)))
             async def job():
                 values.append(weakref.ref(value := Value()))
                 asyncio.create_task(log.append(topic, value))

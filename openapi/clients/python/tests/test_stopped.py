@@ -3,7 +3,7 @@
 import math
 from contextlib import suppress
 
-import httpx
+from intercepts import after, before, refused
 from test_guarantees import WarningsCase
 from test_hosts import HEAD, Program
 
@@ -18,13 +18,13 @@ class StoppedTest(WarningsCase):
 
         def refuse_if_down(_):
             if self.is_down:
-                raise httpx.ConnectError("refused")
+                raise refused()
 
         def send(topic, value, partition=0):
             with suppress(Error):
                 log.send(topic, value, partition=partition).result()
 
-        log = Client(self.server.url, give_up_after=0, event_hooks={"request": [refuse_if_down]}, **options)
+        log = Client(self.server.url, give_up_after=0, intercept=before(refuse_if_down), **options)
         self.addCleanup(self.close_quietly, log)
         self.logger.reset_mock()
         return send
@@ -69,11 +69,11 @@ class StoppedTest(WarningsCase):
     def test_record_behind_a_failed_lookup_does_not_take_the_failed_ones_place(self):
         behind = []
 
-        def create_topic_and_send(response):
-            if response.status_code == 404:
+        def create_topic_and_send(_, response):
+            if response.status == 404:
                 behind.append(log.send(self.topic(), "second"))
 
-        log = Client(self.server.url, producer=self.name, event_hooks={"response": [create_topic_and_send]})
+        log = Client(self.server.url, producer=self.name, intercept=after(create_topic_and_send))
         self.addCleanup(self.close_quietly, log)
         log.place(self.name)
 
@@ -104,11 +104,11 @@ class StoppedTest(WarningsCase):
     def test_records_behind_the_end_of_a_stream_are_no_stop(self):
         topic, behind = self.topic(), []
 
-        def send_behind_refusal(response):
-            if response.status_code == 409:
+        def send_behind_refusal(_, response):
+            if response.status == 409:
                 behind.append(log.send(topic, 3))
 
-        log = Client(self.server.url, producer=topic, event_hooks={"response": [send_behind_refusal]})
+        log = Client(self.server.url, producer=topic, intercept=after(send_behind_refusal))
         self.addCleanup(self.close_quietly, log)
         log.send(topic, 1).result()
         self.log.close_topic(topic)

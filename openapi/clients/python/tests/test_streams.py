@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import httpx
+from intercepts import after, before, query_of
 from test_worker import Case
 
 from oncelog import Ack, AsyncClient, Place
@@ -30,10 +31,10 @@ class StreamTest(Case):
         answer, asked = threading.Event(), []
 
         def hold(request):
-            asked.append(request.url.path)
+            asked.append(request.path)
             answer.wait(60)
 
-        log = self.client(self.server.url, event_hooks={"request": [hold]})
+        log = self.client(self.server.url, intercept=before(hold))
         topics = [f"chat.{self.name}{n}" for n in range(20)]
         answer.set(), log.send(topics[0], 0).result(), answer.clear()
         with mock.patch("oncelog._producer.router._LOOKUP_WAIT", 600):
@@ -73,11 +74,11 @@ class StreamTest(Case):
     def test_queue_that_has_written_to_the_new_topic_keeps_its_numbers(self):
         """A queue that began at sequence 0 again would have its next equal record taken for a retry."""
 
-        def send_to_new_topic(response):
-            if response.request.method == "DELETE":
+        def send_to_new_topic(request, _):
+            if request.method == "DELETE":
                 log.send(self.topic(), "same").result()
 
-        log = self.client(self.server.url, event_hooks={"response": [send_to_new_topic]})
+        log = self.client(self.server.url, intercept=after(send_to_new_topic))
         log.send(self.topic(), "old").result()
         log.delete_topic(self.name)
         log.send(self.name, "same").result()
@@ -100,10 +101,10 @@ class StreamTest(Case):
         topic, waiting = "chat." + self.name, threading.Semaphore(0)
 
         def note(request):
-            if request.url.params.get("waitMs", "0") != "0":
+            if query_of(request).get("waitMs", "0") != "0":
                 waiting.release()
 
-        log = self.client(self.server.url, event_hooks={"request": [note]})
+        log = self.client(self.server.url, intercept=before(note))
         readers = [log.read_topic(topic, start="latest", follow=True), log.read(topic, follow=True)]
         readers.append(log.read(topic, 0, offset=1, follow=True))
         with ThreadPoolExecutor(3) as pool:
@@ -156,7 +157,7 @@ class TicketTest(Case):
     def test_ticket_opens_a_durable_stream(self):
         for stream in ("chat/17", "user:anna@shop/zoë 1", "100%25"):
             url = f"{self.server.url}/v1/stream/{stream}"
-            self.log._server.http.put(url, json=["hello"]).raise_for_status()
+            self.http.put(url, json=["hello"]).raise_for_status()
             for given in (stream, f"/v1/stream/{stream}"):
                 query = {"ticket": self.log.create_durable_ticket(given, ttl_ms=60_000)["ticket"], "offset": "-1"}
                 self.assertEqual(httpx.get(url, params=query).json(), ["hello"])

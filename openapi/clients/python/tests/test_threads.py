@@ -6,6 +6,7 @@ import time
 from concurrent.futures import Future
 from contextvars import copy_context
 
+from intercepts import before
 from test_calls import Case
 
 from oncelog._runtime.threads import complete_future
@@ -20,7 +21,7 @@ class InheritedContextTest(Case):
         topic, added, place = self.topic(), threading.Event(), Future()
 
         def delay(request):
-            if request.url.path.endswith("/batches"):
+            if request.path.endswith("/batches"):
                 added.wait(60), time.sleep(0.1)
 
         def send_more():
@@ -28,35 +29,35 @@ class InheritedContextTest(Case):
                 log.send(topic, n)
             return log.place(topic).next_seq
 
-        log = self.client(self.server.url, producer=self.name, event_hooks={"request": [delay]})
+        log = self.client(self.server.url, producer=self.name, intercept=before(delay))
         log.send(topic, "first").add_done_callback(lambda _: start_with_context(send_more, place))
         added.set()
         self.assertEqual(place.result(60), 10)
 
-    def test_thread_of_an_event_hook_is_logged_as_usual(self):
+    def test_thread_that_intercept_starts_is_logged_as_usual(self):
         logged = Future()
 
         def start(_):
-            start_with_context(lambda: logging.getLogger("httpx").info("of another client"), logged)
+            start_with_context(lambda: logging.getLogger("urllib3.connectionpool").info("of another client"), logged)
 
-        with self.assertLogs("httpx") as logs:
-            self.client(self.server.url, event_hooks={"request": [start]}).list_topics()
+        with self.assertLogs("urllib3.connectionpool") as logs:
+            self.client(self.server.url, intercept=before(start)).list_topics()
             logged.result(60)
         self.assertEqual([line.message for line in logs.records], ["of another client"])
 
-    def test_hook_of_a_pipelined_batch_does_not_wait_for_room(self):
-        """Its thread works for the sender, which could not make room while the hook waits."""
+    def test_intercept_of_a_pipelined_batch_does_not_wait_for_room(self):
+        """Its thread works for the sender, which could not make room while it waits."""
         topic, notes, queued = self.topic(max_batch_bytes=300), self.topic("-notes"), threading.Event()
         noted_by = set()
 
         def note(request):
-            if request.url.path == "/producers":
+            if request.path == "/producers":
                 queued.wait(60)
-            elif request.url.path.startswith(f"/topics/{topic}/"):
+            elif request.path.startswith(f"/topics/{topic}/"):
                 noted_by.add(threading.current_thread().name)
                 log.send(notes, "x" * 2000), log.send(notes, "x" * 2000)
 
-        log = self.client(self.server.url, buffer_bytes=2000, event_hooks={"request": [note]})
+        log = self.client(self.server.url, buffer_bytes=2000, intercept=before(note))
         sent = [log.send(topic, "x" * 100) for _ in range(10)]
         queued.set()
         self.assertEqual([one.result(60).offset for one in sent], list(range(10)))

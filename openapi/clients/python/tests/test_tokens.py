@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-import httpx
+from intercepts import lost, respond
 from test_calls import Case
 
 from oncelog import AsyncClient, Client, Error
@@ -18,23 +18,22 @@ from oncelog import AsyncClient, Client, Error
 
 def refusal(retryable):
     problem = {"code": "unauthenticated", "detail": "refused", "outcome": "not-applied", "retryable": retryable}
-    return httpx.Response(401, json=problem)
+    return respond(401, json=problem)
 
 
 def provider_is_away():
-    raise httpx.ConnectError("the provider is away")
+    raise ConnectionError("the provider is away")
 
 
-class Gate(httpx.HTTPTransport):
+class Gate:
     """Passes a request on to the server, unless `refuse` returns a response for it."""
 
     def __init__(self, refuse=lambda _: None):
-        super().__init__()
         self.refuse, self.tokens = refuse, []
 
-    def handle_request(self, request):
+    def __call__(self, request, send):
         self.tokens.append(request.headers["Authorization"].removeprefix("Bearer "))
-        return self.refuse(request) or super().handle_request(request)
+        return self.refuse(request) or send(request)
 
 
 class TokenOutageTest(Case):
@@ -59,12 +58,12 @@ class TokenOutageTest(Case):
         routes, numbers = set(), itertools.count()
 
         def refuse_each_route_once(request):
-            if (route := (request.method, request.url.path)) not in routes:
+            if (route := (request.method, request.path)) not in routes:
                 routes.add(route)
                 return refusal(retryable=True)
 
         gate = Gate(refuse_each_route_once)
-        self.check_every_use(self.client(self.server.url, token=lambda: f"t{next(numbers)}", transport=gate))
+        self.check_every_use(self.client(self.server.url, token=lambda: f"t{next(numbers)}", intercept=gate))
         self.assertEqual(len(set(gate.tokens)), len(gate.tokens), "each attempt must ask for the token again")
 
     def test_every_use_outlasts_a_failed_function(self):
@@ -85,10 +84,10 @@ class TokenOutageTest(Case):
             self.assertEqual((error.code, error.outcome, error.retryable), ("unauthenticated", "not-applied", False))
 
     def test_other_401s_are_not_retried_although_the_token_changes(self):
-        for response in refusal(retryable=False), httpx.Response(401, text="<h1>Sign in</h1>"):
+        for response in refusal(retryable=False), respond(401, body=b"<h1>Sign in</h1>"):
             gate, numbers = Gate(lambda _, response=response: response), map(str, itertools.count())
             with self.assertRaises(Error):
-                self.client(self.server.url, token=numbers.__next__, transport=gate).list_topics()
+                self.client(self.server.url, token=numbers.__next__, intercept=gate).list_topics()
             self.assertEqual(gate.tokens, ["0"])
 
     def test_unknown_outcome_stays_unknown(self):
@@ -100,11 +99,11 @@ class TokenOutageTest(Case):
             def lose_the_response(request, token=token, later_token=later_token):
                 if request.headers["Authorization"] == "Bearer expired":
                     return refusal(retryable=True)
-                if request.url.path.endswith(("/batches", "/transactions", "/records")):
+                if request.path.endswith(("/batches", "/transactions", "/records")):
                     token.side_effect = later_token
-                    raise httpx.ReadError("reset")
+                    raise lost()
 
-            log = Client(self.server.url, token=token, give_up_after=0.4, transport=Gate(lose_the_response))
+            log = Client(self.server.url, token=token, give_up_after=0.4, intercept=Gate(lose_the_response))
             with self.assertRaises(Error) as raised, log:
                 write(log)
             self.assertEqual(raised.exception.outcome, "unknown", raised.exception)
@@ -123,7 +122,7 @@ class TokenFileTest(Case):
     def test_file_is_read_again(self):
         file, gate = Path(tempfile.mkdtemp(dir=self.server.folder.name), "token"), Gate()
         file.write_text("first\n")
-        log = self.client(self.server.url, token=file, transport=gate)
+        log = self.client(self.server.url, token=file, intercept=gate)
 
         contents = [b"first", b"other", b"", b"two words", None, "wide\r\n".encode("utf-16"), b'TOKEN="eyJa.b.c"']
         for content in contents:
@@ -131,34 +130,11 @@ class TokenFileTest(Case):
             log.list_topics()
         self.assertEqual(gate.tokens, ["first", "other", "other", "other", "other", "wide", "eyJa.b.c"])
 
-    def test_token_is_sent_beside_the_programs_own_auth(self):
-        def add_proxy_key(request):
-            request.headers["X-Proxy-Key"] = "key"
-            return request
-
-        file = Path(tempfile.mkdtemp(dir=self.server.folder.name), "token")
-        file.write_text("t")
-        cases = [(None, "Bearer t", None), (add_proxy_key, "Bearer t", "key"), (("a", "b"), "Basic YTpi", None)]
-        for token, (auth, *expected) in itertools.product(["t", file, lambda: "t"], cases):
-            sent = []
-            with self.subTest(token=token, auth=auth):
-                log = self.client(self.server.url, token=token, auth=auth, event_hooks={"request": [sent.append]})
-                log.list_topics()
-                self.assertEqual([sent[0].headers.get(name) for name in ("Authorization", "X-Proxy-Key")], expected)
-
-    def test_token_does_not_follow_a_redirect_to_another_host(self):
-        file, sent = Path(tempfile.mkdtemp(dir=self.server.folder.name), "token"), []
-        file.write_text("t")
-
-        def redirect(request):
-            sent.append(request.headers.get("Authorization"))
-            if request.url.host == "first.test":
-                return httpx.Response(307, headers={"Location": "http://second.test/topics"})
-            return httpx.Response(200, json={"items": [], "nextPageToken": None})
-
-        transport = httpx.MockTransport(redirect)
-        self.client("http://first.test", token=file, transport=transport, follow_redirects=True).list_topics()
-        self.assertEqual(sent, ["Bearer t", None])
+    def test_password_in_the_url_takes_the_place_of_any_token(self):
+        for token in "t", lambda: "t":
+            gate = Gate()
+            self.client(f"http://a:b@{self.server.listen}", token=token, intercept=gate).list_topics()
+            self.assertEqual(gate.tokens, ["Basic YTpi"])
 
     @unittest.skipUnless(hasattr(os, "mkfifo"), "it needs pipes")
     def test_pipe_is_read_once(self):
@@ -166,7 +142,7 @@ class TokenFileTest(Case):
         os.mkfifo(pipe)
         threading.Thread(target=pipe.write_text, args=["piped"], daemon=True).start()
 
-        log = self.client(self.server.url, token=pipe, transport=gate)
+        log = self.client(self.server.url, token=pipe, intercept=gate)
         log.list_topics(), log.list_topics()
         self.assertEqual(gate.tokens, ["piped", "piped"])
 

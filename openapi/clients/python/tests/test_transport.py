@@ -1,64 +1,156 @@
-"""The HTTP transport: its connections, and exceptions that httpx does not know."""
+"""The HTTP transport: its options, its connections, and exceptions during a request."""
 
 import itertools
 import signal
-import ssl
+import socket
 import threading
-import time
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from unittest import mock
 
-import httpcore
 import httpx
+from faults import Line
+from intercepts import answering, before, respond
 from ports import reserved_port
 from test_calls import Case
+from urllib3 import HTTPConnectionPool
+from urllib3.util import connection
 
-from oncelog import Ack
+from oncelog import Ack, AsyncClient, Client
 
 
 class TimeLimit(Exception):
     pass
 
 
-class BrokenStream(httpx.SyncByteStream):
-    def __iter__(self):
-        raise TypeError("a race")
+_urlopen = HTTPConnectionPool.urlopen
 
 
-class TransportTest(Case):
-    def through(self, handle, **options):
-        return self.client(self.server.url, transport=httpx.MockTransport(handle), **options)
+def in_place_of_urlopen(function):
+    return mock.patch.object(HTTPConnectionPool, "urlopen", function)
 
+
+@contextmanager
+def new_sockets():
+    """Yields a list that gets each socket that urllib3 connects."""
+    sockets, connect = [], connection.create_connection
+
+    def note(*args, **options):
+        sockets.append(connected := connect(*args, **options))
+        return connected
+
+    with mock.patch.object(connection, "create_connection", note):
+        yield sockets
+
+
+class OptionsTest(Case):
+    def test_options_of_httpx_fail_at_once_and_name_their_replacement(self):
+        for options, advice in [
+            *[({name: None}, "intercept=") for name in ("transport", "mounts", "auth", "event_hooks")],
+            *[({name: None}, "remove it") for name in ("limits", "http1", "http2", "params", "default_encoding")],
+            ({"follow_redirects": True}, "final URL"),
+            ({"cookies": {}}, "headers="),
+            ({"timeout": httpx.Timeout(5)}, "number of seconds"),
+            ({"proxy": httpx.Proxy(self.server.url)}, "URL in a str"),
+            ({"time_out": 5}, "time_out"),
+        ]:
+            for client in Client, AsyncClient:
+                with self.subTest(options), self.assertRaisesRegex(TypeError, advice):
+                    client(self.server.url, **options)
+
+    def test_invalid_settings_fail_at_once_without_showing_a_secret(self):
+        for url, options in [
+            ("", {}),
+            ("ftp://x:secret@127.0.0.1", {}),
+            ("http://x:secret@127.0.0.1:port", {}),
+            (self.server.url, {"headers": {"Key": "secret\n"}}),
+            (self.server.url, {"proxy": "ftp://x:secret@127.0.0.1"}),
+            (self.server.url, {"timeout": 0}),
+        ]:
+            with self.subTest(url, **options), self.assertRaises(ValueError) as raised:
+                Client(url, **options)
+            self.assertNotIn("secret", str(raised.exception))
+
+    def test_request_has_the_prefix_of_the_url_and_each_header_once(self):
+        answer = mock.Mock(return_value=respond(200, json={"partitions": 1}))
+        headers = {"user-agent": "shop", "authorization": "replaced"}
+        log = self.client(f"{self.server.url}/log/", token="t", headers=headers, intercept=answering(answer))
+
+        log.describe_topic("ü")
+
+        [request] = answer.call_args.args
+        expected = {"Accept-Encoding": "gzip", "User-Agent": "shop", "Authorization": "Bearer t"}
+        self.assertEqual((request.target, request.headers), ("/log/topics/%C3%BC", expected))
+
+    def test_redirect_is_not_followed(self):
+        line = Line(self.server, "redirect")
+        self.addCleanup(line.server_close)
+
+        with self.assertCode("foreign-answer"):
+            self.client(line.url).append(topic := self.topic(), 1)
+
+        self.assertEqual(self.values(topic), [])
+
+
+class InterceptTest(Case):
+    def test_connection_error_is_retried_and_any_other_exception_is_raised(self):
+        fail_once = mock.Mock(side_effect=[ConnectionResetError(), None])
+        self.client(self.server.url, intercept=before(fail_once)).list_topics()
+        self.assertEqual(fail_once.call_count, 2)
+
+        with self.assertRaises(ZeroDivisionError):
+            self.client(self.server.url, intercept=before(lambda _: 1 / 0)).list_topics()
+
+    def test_missing_response_is_explained(self):
+        with self.assertRaisesRegex(TypeError, "must return a Response"):
+            self.client(self.server.url, intercept=lambda request, send: None).list_topics()
+
+    def test_headers_of_its_response_may_have_any_case(self):
+        busy = answering(lambda _: respond(503, headers={"retry-after": "3600"}))
+
+        with self.assertCode("foreign-answer") as raised:
+            self.client(self.server.url, intercept=busy).list_topics()
+
+        self.assertEqual(raised.exception.problem["retryAfter"], 3600)
+
+
+class ExceptionsTest(Case):
     def test_unexpected_exception_counts_as_a_lost_response(self):
-        """It comes after the server has stored the batch: once from the request, and once from the response's body."""
-        topic, attempts, real = self.topic(), itertools.count(), httpx.HTTPTransport()
-        self.addCleanup(real.close)
+        topic, attempts = self.topic(), itertools.count()
 
-        def handle(request):
-            response = real.handle_request(request)
-            response.read()
-            attempt = next(attempts) if request.url.path.endswith("/batches") else None
-            if attempt == 0:
+        def fail_once_stored(pool, method, url, **options):
+            response = _urlopen(pool, method, url, **options)
+            if url.endswith("/batches") and next(attempts) == 0:
                 raise TypeError("a race")
-            return httpx.Response(200, stream=BrokenStream()) if attempt == 1 else response
+            return response
 
-        self.assertEqual(self.through(handle).send(topic, 1).result(), Ack(0, 0, True))
+        with in_place_of_urlopen(fail_once_stored):
+            self.assertEqual(self.log.send(topic, 1).result(), Ack(0, 0, True))
         self.assertEqual(self.values(topic), [1])
 
     def test_unexpected_exception_is_named_when_the_client_gives_up(self):
-        with self.assertCode("unreachable") as raised:
-            self.through(lambda _: 1 / 0, give_up_after=0).list_topics()
+        with in_place_of_urlopen(lambda *_, **__: 1 / 0), self.assertCode("unreachable") as raised:
+            self.client(self.server.url, give_up_after=0).list_topics()
+
         self.assertIn("ZeroDivisionError", str(raised.exception))
         self.assertEqual(raised.exception.outcome, "unknown")
 
-    def test_exceptions_of_hooks_and_of_a_closed_client_are_not_retried(self):
-        for event in "request", "response":
-            with self.assertRaises(ZeroDivisionError):
-                self.client(self.server.url, give_up_after=0, event_hooks={event: [lambda _: 1 / 0]}).list_topics()
-        closed = self.client(self.server.url, give_up_after=0)
-        closed.close()
-        with self.assertRaisesRegex(RuntimeError, "closed"):
-            closed.list_topics()
+    def test_refused_connection_has_applied_nothing(self):
+        with reserved_port() as unused, self.assertCode("unreachable") as raised:
+            self.client(f"http://127.0.0.1:{unused}", give_up_after=0).create_topic("t")
+
+        self.assertEqual((raised.exception.outcome, raised.exception.retryable), ("not-applied", True))
+
+    def test_silent_server_may_have_applied_the_request(self):
+        with socket.create_server(("127.0.0.1", 0)) as silent, self.assertCode("unreachable") as raised:
+            self.client(f"http://127.0.0.1:{silent.getsockname()[1]}", give_up_after=0, timeout=0.2).create_topic("t")
+
+        self.assertEqual(raised.exception.outcome, "unknown")
+
+    def test_closed_client_does_not_retry(self):
+        self.log.close()
+
+        self.assertRaisesRegex(RuntimeError, "closed", self.log.list_topics)
 
     def test_exception_of_a_signal_handler_ends_a_request(self):
         """That is how Celery's soft time limit works."""
@@ -69,86 +161,65 @@ class TransportTest(Case):
         def with_varargs(*_):
             raise TimeLimit
 
+        def interrupt(*_, **__):
+            signal.raise_signal(signal.SIGUSR1)
+
         self.addCleanup(signal.signal, signal.SIGUSR1, signal.getsignal(signal.SIGUSR1))
-        log = self.through(lambda _: signal.raise_signal(signal.SIGUSR1), give_up_after=0)
-        for handler in with_names, with_varargs:
+        log = self.client(self.server.url, give_up_after=0)
+        steps = "urllib3.util.connection.create_connection", "http.client.HTTPResponse.begin"
+        for handler, step in itertools.product([with_names, with_varargs], steps):
             signal.signal(signal.SIGUSR1, handler)
-            with self.assertRaises(TimeLimit):
+            with self.subTest(step), mock.patch(step, interrupt), self.assertRaises(TimeLimit):
                 log.list_topics()
 
-    def test_connections_are_reused_beside_many_readers(self):
-        idle, busy, waiting, opened = self.topic("-idle"), self.topic(), set(), []
-
-        def trace(event, _):
-            if event == "connection.connect_tcp.started" and threading.current_thread() is threading.main_thread():
-                opened.append(event)
-            elif event == "http11.receive_response_headers.started":
-                waiting.add(threading.current_thread())
-
-        def watch(request):
-            if request.method == "POST" or int(request.url.params.get("waitMs", 0)):
-                request.extensions["trace"] = trace
-
-        log = self.client(self.server.url, event_hooks={"request": [watch]})
-        readers = [threading.Thread(target=lambda: list(log.read(idle, follow=True)), daemon=True) for _ in range(101)]
-        for reader in readers:
-            reader.start()
-        deadline = time.monotonic() + 120
-        while len(waiting) < len(readers):
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)
-        for n in range(30):
-            log.append(busy, n)
-        self.log.close_topic(idle)
-        for reader in readers:
-            reader.join()
-        self.assertLess(len(opened), 15)
+        log.list_topics()
 
 
-class ManyConnectionsTest(Case):
-    def open_connections(self, log, count):
+class ConnectionsTest(Case):
+    def open_connections(self, count):
         """Returns the sockets of so many idle connections."""
-        with ExitStack() as stack:
-            responses = [stack.enter_context(log._server.http.stream("GET", "/limits")) for _ in range(count)]
-            for response in responses:
-                response.read()
-        return [response.extensions["network_stream"].get_extra_info("socket") for response in responses]
+        together = threading.Barrier(count, timeout=60)
 
-    def test_request_does_not_look_at_other_connections(self):
-        """The server stands in for the proxy, because it takes requests with a whole URL too."""
-        context = ssl.create_default_context()
-        context.load_cert_chain = mock.Mock()
-        for options in [
-            {},
-            {"verify": False},
-            {"verify": context, "cert": ("client.crt", "client.key")},
-            {"proxy": self.server.url},
-            {"trust_env": False},
-        ]:
-            with self.subTest(options):
-                log = self.client(self.server.url, **options)
-                self.open_connections(log, 20)
+        def overlap(*args, **options):
+            together.wait()
+            return _urlopen(*args, **options)
 
-                connection = httpcore.HTTP11Connection
-                with mock.patch.object(connection, "is_idle", autospec=True, side_effect=connection.is_idle) as is_idle:
-                    log.list_topics()
-                self.assertEqual(len({call.args[0] for call in is_idle.call_args_list}), 1)
-        context.load_cert_chain.assert_called_once()
+        with new_sockets() as sockets, in_place_of_urlopen(overlap), ThreadPoolExecutor(count) as threads:
+            list(threads.map(lambda _: self.log.list_topics(), range(count)))
+        return sockets
 
-    def test_proxy_option_is_used(self):
-        with reserved_port() as unused, self.assertCode("unreachable"):
-            self.client(self.server.url, proxy=f"http://127.0.0.1:{unused}", give_up_after=0).list_topics()
+    def test_connections_are_reused_however_many_are_open(self):
+        topic = self.topic()
+        self.open_connections(30)
 
-    def test_limits_of_the_program_apply(self):
-        log = self.client(self.server.url, limits=httpx.Limits(max_connections=2), timeout=httpx.Timeout(30, pool=0.01))
-        with self.assertRaises(httpx.PoolTimeout):
-            self.open_connections(log, 3)
+        with new_sockets() as sockets, mock.patch("oncelog._transport.connections.KEEPALIVE", 600):
+            for n in range(30):
+                self.log.append(topic, n)
+
+        self.assertEqual(sockets, [])
 
     def test_spare_connections_expire_and_close_ends_the_rest(self):
-        *spare, _ = self.open_connections(self.log, 5)
-        with mock.patch("oncelog._transport.connections.KEEPALIVE", 0):
-            [used] = self.open_connections(self.log, 1)
-        self.assertEqual([one.fileno() for one in spare], [-1] * 4)
+        spare = self.open_connections(5)
+        with mock.patch("oncelog._transport.connections.KEEPALIVE", -1):
+            [used] = self.open_connections(1)
+        self.assertEqual([one.fileno() for one in spare], [-1] * 5)
 
         self.log.close()
         self.assertEqual(used.fileno(), -1)
+
+    def test_connection_in_use_is_closed_after_its_request(self):
+        def close_first(*args, **options):
+            self.log.close()
+            return _urlopen(*args, **options)
+
+        with new_sockets() as sockets, in_place_of_urlopen(close_first):
+            self.log.list_topics()
+
+        self.assertEqual([one.fileno() for one in sockets], [-1])
+
+    def test_connection_to_a_proxy_holds_no_data_back(self):
+        """The server stands in for the proxy, because it takes requests with a whole URL too."""
+        with new_sockets() as sockets:
+            self.client(self.server.url, proxy=self.server.url).list_topics()
+
+        self.assertTrue(sockets[0].getsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY))

@@ -9,6 +9,7 @@ from unittest import mock
 
 import httpx
 import test_calls
+from intercepts import after
 
 from oncelog import AsyncClient
 
@@ -23,7 +24,7 @@ class Case(test_calls.Case):
 
     def positions(self, topic):
         """Returns the committed position and the holder of each partition."""
-        partitions = httpx.get(f"{self.server.url}/topics/{topic}/consumers/c").json().get("partitions", [])
+        partitions = self.http.get(f"/topics/{topic}/consumers/c").json().get("partitions", [])
         return [(p["nextOffset"], p["holder"]) for p in partitions]
 
     def until(self, last, handler):
@@ -100,10 +101,10 @@ class WorkerTest(Case):
 
     def test_fenced_renewal_is_reported(self):
         topic, fenced = self.topic(values=[0]), threading.Event()
-        log = self.client(self.server.url, event_hooks={"response": [lambda r: r.status_code == 409 and fenced.set()]})
+        log = self.client(self.server.url, intercept=after(lambda _, r: r.status == 409 and fenced.set()))
 
         def handle(record):
-            httpx.put(f"{self.server.url}/topics/{topic}/consumers/c/partitions/0", json={"nextOffset": 1})
+            self.http.put(f"/topics/{topic}/consumers/c/partitions/0", json={"nextOffset": 1})
             fenced.wait(60)
             time.sleep(0.2)
 

@@ -32,7 +32,7 @@ class FirstSend:
         self._attempts -= 1
 
 
-def retry_age(batches: Sequence[FirstSend]) -> bytes | None:
+def retry_age(batches: Sequence[FirstSend]) -> str | None:
     """Begins an attempt at these batches. Returns the value of the header Oncelog-Retry-Age, if it needs one."""
     age = max([batch.begin_attempt() for batch in batches])
-    return b"%d" % (age * 1000) if age >= _MIN_AGE else None
+    return str(int(age * 1000)) if age >= _MIN_AGE else None

@@ -109,7 +109,7 @@ def read_token(token: Token | None) -> str:
     if "\0" in text:
         raise ValueError("the token seems to be from a UTF-16 file; pass the file's Path instead of its text")
     text = _unwrap(text)
-    if not re.fullmatch(r"[!-~]*", text):  # httpx would refuse such a header, and show the token in its error
+    if not re.fullmatch(r"[!-~]*", text):  # urllib3 would refuse such a header, and show the token in its error
         advice = "if you pass a .env file, the file must set only one token"
         raise ValueError(f"the token contains a space, a line break or a character that is not ASCII; {advice}")
     if _LOOKS_COPIED.match(text):  # this is only a warning, because a proxy's token may really look like that

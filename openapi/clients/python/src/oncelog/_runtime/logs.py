@@ -11,7 +11,6 @@ import logging
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from itertools import product
 from typing import Literal
 
 from .thread_vars import ThreadVar
@@ -19,7 +18,7 @@ from .threads import ThreadPool
 
 logger = logging.getLogger("oncelog")
 
-#: True during the client's requests, whose lines in httpx's log are then suppressed. A handler that sends log lines
+#: True during the client's requests, whose lines in urllib3's log are then suppressed. A handler that sends log lines
 #: would turn each line into the next request. The line also has the URL, with any text that was searched for.
 requesting = ThreadVar("oncelog_requesting", default=False)
 
@@ -29,10 +28,8 @@ _timing: ThreadVar[LogTiming] = ThreadVar("oncelog_manner", default="now")
 _later = ThreadPool("oncelog-log", 1)
 _warned: dict[tuple[str, ...], object] = {}  # the lines that `warn_once` has logged
 
-# A logger's filter does not apply to its children, so each is listed. After `httpx2.alias_httpx()`, importing httpx
-# gives httpx2, which logs under its own names. hpack encodes the headers of HTTP/2.
-_CORE_LOGGERS = product(("httpcore", "httpcore2"), ("connection", "http11", "http2", "proxy", "socks"))
-for _name in ("httpx", "httpx2", "hpack.hpack", "hpack.table", *map(".".join, _CORE_LOGGERS)):
+# A logger's filter does not apply to its children, so each is listed.
+for _name in "urllib3.connection", "urllib3.connectionpool", "urllib3.response", "urllib3.util.retry":
     logging.getLogger(_name).addFilter(lambda _: not requesting.get())
 
 

@@ -1,8 +1,4 @@
-"""Finds the proxy that the environment variables name for a server.
-
-httpx could read these variables itself. But it sends even requests for this machine to the proxy, and raises an error
-for values that other programs accept, such as a range of IPv6 addresses in NO_PROXY.
-"""
+"""Finds the proxy that the environment variables name for a server."""
 
 from __future__ import annotations
 
@@ -13,35 +9,52 @@ from importlib.util import find_spec
 from ipaddress import ip_address, ip_network
 from urllib.request import getproxies
 
-import httpx
+from urllib3.util import Url, parse_url
 
 from .._runtime.logs import report
 
 
-def proxy_for(server: httpx.URL) -> httpx.Proxy | None:
+def proxy_for(server: Url) -> Url | None:
     """Returns the proxy for a server, or None for a direct connection.
 
     An unusable HTTP_PROXY or HTTPS_PROXY raises ValueError. An unusable ALL_PROXY only causes a warning.
     """
+    scheme, host = str(server.scheme), _host_of(server)
     variables = getproxies()  # by their prefixes: "all" is ALL_PROXY, and "no" is NO_PROXY
-    name = server.scheme if variables.get(server.scheme, "").strip() else "all"
+    name = scheme if variables.get(scheme, "").strip() else "all"
     text, exceptions = variables.get(name, "").strip(), re.findall(r"[^,\s]+", variables.get("no", "").lower())
-    if not text or _is_local(server.host) or any(_matches(server, entry) for entry in exceptions):
+    if not text or _is_local(host) or any(_matches(server, entry) for entry in exceptions):
         return None
-    text = re.sub("^socks://", "socks5://", text if "://" in text else f"http://{text}")
+
     try:
-        proxy = httpx.Proxy(text)
-    except (ValueError, httpx.InvalidURL):  # their messages may quote the password
-        fault = "is not the URL of an HTTP or SOCKS5 proxy"
-    else:
-        if not proxy.url.scheme.startswith("socks") or find_spec("socksio"):
-            return proxy
-        fault = "names a SOCKS proxy, which needs the package httpx[socks]"
-    if name != "all":
-        raise ValueError(f"{name.upper()}_PROXY {fault}; to do without a proxy, add {server.host} to NO_PROXY")
-    # ALL_PROXY is often meant for other programs, and the oncelog command ignores it too.
-    report(logging.WARNING, "ALL_PROXY %s; connecting to %s without a proxy", fault, server.host)
-    return None
+        return parse_proxy(text, f"{name.upper()}_PROXY")
+    except ValueError as error:
+        if name != "all":
+            raise ValueError(f"{error}; to do without a proxy, add {host} to NO_PROXY") from None
+        # ALL_PROXY is often meant for other programs, and the oncelog command ignores it too.
+        report(logging.WARNING, "%s; connecting to %s without a proxy", error, host)
+        return None
+
+
+def parse_proxy(text: str, setting: str = "the option proxy") -> Url:
+    """Returns the URL of a usable proxy, or raises a ValueError that names the setting."""
+    proxy = parse_url_quietly(text)
+    if proxy.scheme not in ("http", "https", "socks", "socks5", "socks5h") or not proxy.host:
+        raise ValueError(f"{setting} is not the URL of an HTTP or SOCKS5 proxy")
+    if proxy.scheme.startswith("socks") and not find_spec("socks"):
+        raise ValueError(f"{setting} names a SOCKS proxy, which needs the package urllib3[socks]")
+    return proxy
+
+
+def parse_url_quietly(text: str) -> Url:
+    """Returns an empty URL for an invalid one, because urllib3's error would quote its password."""
+    with suppress(ValueError):
+        return parse_url(text if "://" in text else f"http://{text}")
+    return Url()
+
+
+def _host_of(server: Url) -> str:
+    return str(server.host).strip("[]")
 
 
 def _is_local(host: str) -> bool:
@@ -51,7 +64,7 @@ def _is_local(host: str) -> bool:
     return f".{host}".removesuffix(".").endswith(".localhost")
 
 
-def _matches(server: httpx.URL, entry: str) -> bool:
+def _matches(server: Url, entry: str) -> bool:
     """Tells whether an entry of NO_PROXY covers the server.
 
     An entry is *, an address, a range of addresses, or a domain with its subdomains. It may have a port.
@@ -64,5 +77,5 @@ def _matches(server: httpx.URL, entry: str) -> bool:
         if int(port) != (server.port or (443 if server.scheme == "https" else 80)):
             return False
     with suppress(ValueError):
-        return ip_address(server.host) in ip_network(re.sub(r"[][]", "", entry), strict=False)
-    return entry == "*" or f".{server.host.rstrip('.')}".endswith("." + entry.strip("*./"))
+        return ip_address(_host_of(server)) in ip_network(re.sub(r"[][]", "", entry), strict=False)
+    return entry == "*" or f".{_host_of(server).rstrip('.')}".endswith("." + entry.strip("*./"))

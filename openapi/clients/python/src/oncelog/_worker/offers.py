@@ -19,14 +19,13 @@ from .._server import Error
 class Offer:
     """The offer of one lease. An odd number opens it, and the next even one withdraws it.
 
-    The dispatcher sets `is_wanted`, and the thread that commits calls `number` and the methods that note the result.
+    The dispatcher sets `is_wanted`, and the thread that commits calls `number` and `note_confirmed`.
     """
 
     def __init__(self) -> None:
         self.is_wanted = False
         self._lock = threading.Lock()
         self._number = self._confirmed = 0  # the last number that was sent, and the last that the server has accepted
-        self._may_be_open = False  # as far as the requests that have ended tell
 
     def is_pending(self) -> bool:
         """Tells whether the server has yet to confirm the offer or its withdrawal."""
@@ -45,18 +44,8 @@ class Offer:
             return self._number
 
     def note_confirmed(self) -> None:
-        self._confirmed, self._may_be_open = self._number, self._number % 2 == 1
-
-    def note_failed(self) -> None:
-        """Notes that the last number may or may not have reached the server."""
-        self._may_be_open = self._may_be_open or self._number % 2 == 1
-
-    def abandon(self) -> bool:
-        """Ends the offer without a request. Returns False if that is unsafe, because the server may have it."""
-        with self._lock:
-            if not self._may_be_open:
-                self.is_wanted, self._number, self._confirmed = False, 0, 0
-            return not self._may_be_open
+        """Notes that the commit with the last number has succeeded."""
+        self._confirmed = self._number
 
 
 class Offers:
