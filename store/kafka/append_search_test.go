@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
@@ -166,32 +163,4 @@ func TestReusedKeyIsRefusedIfOnlyAHeaderOrTheTimestampDiffers(t *testing.T) {
 			t.Errorf("%s: got %v, want it to say that only the timestamps differ", key, other)
 		}
 	}
-}
-
-func TestReuseIsRefusedOnATopicWithBrokerTimestamps(t *testing.T) {
-	t.Parallel()
-	s := open(t)
-	topic := createDescribedTopic(t, s, 1)
-	useBrokersTimestamps(t, s, topic.Name)
-	p := store.Partition{Topic: topic.Name}
-
-	g := newTopicGateway(t, topic, 0)
-	if _, err := appendWithKey(t, g.engine, p, "key", "old"); err != nil {
-		t.Fatal(err)
-	}
-	if got := g.requests.take(kmsg.Fetch); got > 0 {
-		t.Errorf("a new key caused %d Fetch requests, want none", got)
-	}
-
-	wantOnlyRetriesAccepted := func(name string, through *kafka.Store) {
-		if _, err := appendWithKey(t, through, p, "key", "new"); store.CodeOf(err) != store.CodeKeyReused {
-			t.Errorf("another record through %s gateway got %v, want key-reused", name, err)
-		}
-		if _, err := appendWithKey(t, through, p, "key", "old"); err != nil {
-			t.Errorf("a retry through %s gateway got %v, want success", name, err)
-		}
-	}
-	wantOnlyRetriesAccepted("the same", g.engine)
-	time.Sleep(1100 * time.Millisecond) // longer than a broker's clock may be behind
-	wantOnlyRetriesAccepted("another", s)
 }

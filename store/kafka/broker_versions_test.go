@@ -55,7 +55,7 @@ func openWithOptions(t *testing.T, o kafka.Options, edit func(kmsg.Response)) (*
 func TestGatewayStartsOnAFaultyKafkaOnlyIfAllowed(t *testing.T) {
 	t.Parallel()
 	for fault, edit := range map[string]func(kmsg.Response){
-		"Kafka 4.0": imitateKafka40, "Kafka 4.3": imitateMetadataVersion(30),
+		"Kafka 4.0": imitateKafka40, "Kafka 4.3": imitateMetadataVersion(30), "Kafka 4.4": imitateMetadataVersion(33),
 	} {
 		_, err := openWithOptions(t, kafka.Options{}, edit)
 		if store.CodeOf(err) != store.CodeUnsupported || !strings.Contains(err.Error(), fault) {
@@ -76,15 +76,6 @@ func TestGatewayStartsOnAFaultyKafkaOnlyIfAllowed(t *testing.T) {
 		if faults := s.BrokerFaults(); len(faults) > 0 || !strings.Contains(log.String(), fault) {
 			t.Errorf("%s: got the faults %v and this log, want only a warning in the log\n%s", fault, faults, &log)
 		}
-	}
-}
-
-// A gateway cannot tell 4.4.0 from a later release with the fix.
-func TestGatewayStartsOnKafka44AndReportsItsPossibleFault(t *testing.T) {
-	t.Parallel()
-	s := openEditingResponses(t, imitateMetadataVersion(33))
-	if faults := s.BrokerFaults(); len(faults) != len(brokers(t)) || faults[0].IsCertain {
-		t.Errorf("BrokerFaults = %+v, want a possible fault for each broker", faults)
 	}
 }
 

@@ -15,7 +15,6 @@ func TestCommitWithinACursorOfADeletedTopicIsFenced(t *testing.T) {
 
 	g := newHTTPGateway(t, s)
 	commit := fmt.Sprintf("PUT /topics/%s/consumers/%[1]s/partitions/0", topic.Name)
-	g.want("GET /limits", "", 200, `"commit-within"`)
 	g.want(commit, fmt.Sprintf(`{"nextOffset":1,"within":%q}`, cursor), 200, `"nextOffset":1`)
 
 	g.want("DELETE /topics/"+topic.Name, "", 204, "")

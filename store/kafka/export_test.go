@@ -17,6 +17,7 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/fair"
+	"github.com/oncelog/oncelog/store/internal/position"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -314,8 +315,70 @@ func (s *Store) LockConsumer(topic, name string) (unlock func()) {
 	return s.lockTransactionalID(context.Background(), "", consumerTransactionalID(topic, name))
 }
 
-// RenewAllGroups does at once what a gateway does for groups that have been idle for long.
-func (s *Store) RenewAllGroups(ctx context.Context) error { return s.renewIdleGroups(ctx, 0) }
+// RenewGroupsIdleFor does at once what a gateway does periodically.
+func (s *Store) RenewGroupsIdleFor(ctx context.Context, age time.Duration) error {
+	return s.renewIdleGroups(ctx, age)
+}
 
 // PollBrokerVersions does at once what a gateway does every few seconds.
 func (s *Store) PollBrokerVersions(ctx context.Context) { s.pollBrokerVersions(ctx) }
+
+// SaveConsumerWithoutOffers saves a consumer as a gateway of 0.26 does, which drops the fields that it does not know.
+func (s *Store) SaveConsumerWithoutOffers(ctx context.Context, topic, name string) error {
+	decide := func(ctx context.Context, t *transaction) error {
+		c, err := t.loadConsumer(ctx, topic, name)
+		if err != nil {
+			return err
+		}
+		for i := range c.positions {
+			c.positions[i].Offer, c.positions[i].MayOffer = position.Offer{}, false
+		}
+		return t.stageConsumer(ctx, c)
+	}
+	return s.runTransaction(ctx, consumerTransactionalID(topic, name), &transactionJob{unit: &store.Unit{}, decide: decide})
+}
+
+// MarkKeysAbout returns the keys of the marks of a topic's consumers, and of the producer that is named after it.
+func (s *Store) MarkKeysAbout(ctx context.Context, topic string) (keys []string, err error) {
+	err = s.readSettingsNow(ctx)
+	for _, mark := range s.marks.all() {
+		if mark.Topic == topic || mark.key == producerMarkKey(topic) {
+			keys = append(keys, mark.key)
+		}
+	}
+	return keys, err
+}
+
+// DeleteMarks leaves consumers and names as a gateway of 0.26 has created them.
+func (s *Store) DeleteMarks(ctx context.Context, keys ...string) error {
+	return s.deleteMarks(ctx, keys...)
+}
+
+// WriteMarkOfName leaves the mark that a deletion through a gateway of 0.26 does.
+func (s *Store) WriteMarkOfName(ctx context.Context, name string) {
+	s.ensureMark(ctx, groupMark{key: producerMarkKey(name)})
+}
+
+// SaveBookmarks acts as if a named producer had stored one record with this bookmark in each of a topic's partitions.
+func (s *Store) SaveBookmarks(ctx context.Context, id int64, topic string, partitions int, bookmark string) error {
+	decide := func(ctx context.Context, t *transaction) error {
+		n, err := s.loadNamedProducer(ctx, id)
+		for number := range partitions {
+			p := store.Partition{Topic: topic, Number: number}
+			n.states[p] = new(sequence.State).Apply(sequence.Attempt{Count: 1}, 0, 1)
+			n.bookmarks[p] = storedBookmark{NextSeq: 1, Text: bookmark}
+		}
+		t.stageState(func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n) })
+		return err
+	}
+	return s.runTransaction(ctx, groupIDForNamedProducer(id), &transactionJob{unit: &store.Unit{}, decide: decide})
+}
+
+// ShareLayout does what the first append with an idempotency key does, before it sends its own batch.
+func (s *Store) ShareLayout(ctx context.Context, topic string) error {
+	t, err := s.lookupTopic(ctx, topic, time.Minute)
+	if err != nil {
+		return err
+	}
+	return s.shareLayout(ctx, t)
+}

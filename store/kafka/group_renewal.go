@@ -38,8 +38,8 @@ func (s *Store) renewGroupsPeriodically(retention time.Duration) {
 	}
 }
 
-// renewIdleGroups renews the consumers and named producers that have not been saved for maxAge. It carries on after an
-// error, and returns the first.
+// renewIdleGroups renews the consumers and named producers that have not been saved for maxAge, or that lack their mark.
+// It also deletes the marks of those that are deleted. It carries on after an error, and returns the first.
 func (s *Store) renewIdleGroups(ctx context.Context, maxAge time.Duration) (failed error) {
 	groups, err := s.listGroups(ctx)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Store) renewIdleGroups(ctx context.Context, maxAge time.Duration) (fail
 			failed = cmp.Or(failed, r.renewGroup(ctx, group, offsets))
 		}
 	}
-	return failed
+	return cmp.Or(failed, s.deleteMarksOfDeletedTopics(ctx))
 }
 
 // A renewal is one scan for idle groups. The offsets of the scan may be stale, so they only select the groups. Each
@@ -68,7 +68,9 @@ type renewal struct {
 	maxAge time.Duration
 }
 
-func (r renewal) isDue(savedAt int64) bool { return ageOf(time.UnixMilli(savedAt)) > r.maxAge }
+func (r renewal) isDue(savedAt int64, markKey string) bool {
+	return ageOf(time.UnixMilli(savedAt)) > r.maxAge || !r.marks.has(markKey)
+}
 
 func (r renewal) renewGroup(ctx context.Context, group string, offsets kadm.OffsetResponses) (failed error) {
 	if isProducerGroup(group) {
@@ -83,16 +85,24 @@ func (r renewal) renewGroup(ctx context.Context, group string, offsets kadm.Offs
 
 func (r renewal) renewProducer(ctx context.Context, offsets kadm.OffsetResponses) error {
 	seen, err := decodeProducerIdentity(offsets)
-	if err != nil || seen.ID == 0 || seen.Deleted || !r.isDue(seen.SavedAt) {
+	if err != nil || seen.ID == 0 {
 		return err
+	}
+
+	markKey := producerMarkKey(seen.Name)
+	if seen.Deleted && r.marks.has(markKey) {
+		return r.deleteMarks(ctx, markKey) // it would make the name look forgotten once the group has expired
+	}
+	if seen.Deleted || !r.isDue(seen.SavedAt, markKey) {
+		return nil
 	}
 
 	decide := func(ctx context.Context, t *transaction) error {
 		n, err := t.loadNamedProducer(ctx, seen.ID)
 		if store.CodeOf(err) == store.CodeUnknownProducerID {
-			return nil // it has just been deleted
+			return nil // it has just been deleted, or has lost states
 		}
-		if err == nil && r.isDue(n.SavedAt) {
+		if err == nil && r.isDue(n.SavedAt, markKey) {
 			t.stageState(func(ctx context.Context) error { return t.saveNamedProducer(ctx, &n) })
 		}
 		return err
@@ -104,13 +114,15 @@ func (r renewal) renewProducer(ctx context.Context, offsets kadm.OffsetResponses
 
 func (r renewal) renewConsumer(ctx context.Context, topic, name string, offsets kadm.OffsetResponses) error {
 	// Check this first, so that the groups of other applications cause no lookups.
-	if seen := decodeConsumerOffsetMeta(offsets[topic][0].Metadata); seen.TopicID == "" || !r.isDue(seen.SavedAt) {
+	seen := decodeConsumerOffsetMeta(offsets[topic][0].Metadata)
+	markKey := consumerMarkKey(seen.TopicID, name)
+	if seen.TopicID == "" || !r.isDue(seen.SavedAt, markKey) {
 		return nil
 	}
 
 	decide := func(ctx context.Context, t *transaction) error {
 		c, err := t.loadConsumer(ctx, topic, name)
-		if err != nil || !c.exists || c.hasExternalCommits || !r.isDue(c.positions[0].SavedAt) {
+		if err != nil || !c.exists || c.hasExternalCommits || !r.isDue(c.positions[0].SavedAt, markKey) {
 			return err
 		}
 		return t.stageConsumer(ctx, c)

@@ -87,7 +87,6 @@ func TestRenewalSavesOnlyOwnGroupsAndChangesNothing(t *testing.T) {
 	s := open(t)
 	job := newIdleJob(t, s)
 	topic := job.partition.Topic
-	groupOfName := func(n store.NamedProducer) string { return fmt.Sprintf("oncelog-name-%x", n.ID>>16) }
 
 	commitAsKafkaClient(t, s, topic+"-foreign", topic)
 	deleted := claimName(t, s, topic+"-deleted")
@@ -96,14 +95,14 @@ func TestRenewalSavesOnlyOwnGroupsAndChangesNothing(t *testing.T) {
 	}
 
 	wantRenewed := map[string]bool{
-		topic: true, groupOfName(job.producer): true, topic + "-foreign": false, groupOfName(deleted): false,
+		topic: true, groupOfName(&job.producer): true, topic + "-foreign": false, groupOfName(&deleted): false,
 	}
 	before := map[string]string{}
 	for group := range wantRenewed {
 		before[group] = offsetsOfGroup(t, s, group)
 	}
 
-	if err := open(t).RenewAllGroups(t.Context()); err != nil {
+	if err := open(t).RenewGroupsIdleFor(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
 	for group, want := range wantRenewed {

@@ -117,6 +117,7 @@ func (g *sharingGateway) createTopicOn(replicas ...[]int32) {
 		}
 	})
 
+	prepareForKeys(g.t, g.topic, g.Store)
 	for n := range replicas {
 		if _, err := g.sequenced(n, 0)(g.t.Context()); err != nil {
 			g.t.Fatal(err)

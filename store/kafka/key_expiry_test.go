@@ -38,7 +38,11 @@ func TestSourceIsRefusedIfItsSenderRetriesForLongerThanKafkaRemembers(t *testing
 	g.want("PUT"+source, stripe, 422, refusal)
 	g.want("PATCH"+source, stripe, 422, refusal)
 
-	newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(3*day))).want("PUT"+source, stripe, 200, "stripe")
+	const standard = `{"preset":"standard","secrets":["whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"]}`
+	threeDays := newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(3*day)))
+	threeDays.want("PUT"+source, standard, 422, refusal)
+	newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(76*time.Hour))).want("PUT"+source, standard, 200, "standard")
+	threeDays.want("PUT"+source, stripe, 200, "stripe")
 
 	// The secret of a stored source can still be replaced.
 	g.want("PATCH"+source, `{"secrets":["whsec_another"]}`, 200, "stripe")

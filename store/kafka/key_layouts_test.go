@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/oncelog/oncelog/store"
 )
 
 func TestLayoutIsSharedOnceAndDeletedWhenItExpires(t *testing.T) {
@@ -17,7 +19,8 @@ func TestLayoutIsSharedOnceAndDeletedWhenItExpires(t *testing.T) {
 	}
 
 	layouts.applyRecord(before, []byte("true"))
-	if got := layouts.use(after); got != 2 {
+	layouts.note(after)
+	if got := layouts.growthOf(after.topicID, 3).earlierPartitions; got != 2 {
 		t.Errorf("got %d earlier partitions, want 2", got)
 	}
 
@@ -27,7 +30,7 @@ func TestLayoutIsSharedOnceAndDeletedWhenItExpires(t *testing.T) {
 	}
 
 	layouts.applyRecord(before, nil)
-	if got := layouts.use(after); got != 0 {
+	if got := layouts.growthOf(after.topicID, 3).earlierPartitions; got != 0 {
 		t.Errorf("after the deletion, got %d earlier partitions, want 0", got)
 	}
 }
@@ -53,19 +56,18 @@ func TestExpiredKeyStaysInTheRequestedPartition(t *testing.T) {
 	}
 }
 
-// Other gateways may still store keys with the old number of partitions after the first listing.
+// A delayed append may store its key with the old number of partitions after the first listing.
 func TestKeysAreListedAgainAfterTheTopicHasGrown(t *testing.T) {
 	for _, c := range []struct {
 		listedAfter, age time.Duration
 		wantCurrent      bool
 	}{
-		{0, relistAfter[0], false},
-		{relistAfter[0], relistAfter[0], true},
-		{relistAfter[0], relistAfter[1], false},
-		{relistAfter[1], time.Hour, true},
+		{growthHold, growthHold, true},
+		{growthHold, relistAfter, false},
+		{relistAfter, time.Hour, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			grown := grownTopic{noticedAt: time.Now()}
+			grown := grownTopic{topicGrowth: topicGrowth{noticedAt: time.Now()}}
 			grown.list.Store(&keyList{requestedAt: grown.noticedAt.Add(c.listedAfter)})
 			time.Sleep(c.age)
 
@@ -74,4 +76,33 @@ func TestKeysAreListedAgainAfterTheTopicHasGrown(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The store has no connection, so shareLayout would panic if it had to write.
+func TestAppendsAtMidnightNeedNoWriteOfALayout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var s Store
+		s.keys.init(0, 24*time.Hour, time.Hour)
+		topic := &topicMetadata{Topic: store.Topic{ID: strings.Repeat("a", 32), Partitions: 2}}
+		s.layouts.applyRecord(keyLayout{topic.ID, 2, time.Now().Add(25 * time.Hour).Unix()}, []byte("true"))
+
+		const days = 3
+		written := 0
+		for range days * 24 {
+			if err := s.shareLayout(t.Context(), topic); err != nil {
+				t.Fatal(err)
+			}
+
+			unshared, _ := s.layouts.changes(time.Now())
+			for _, layout := range unshared {
+				s.layouts.applyRecord(layout, []byte("true"))
+				written++
+			}
+			time.Sleep(time.Hour)
+		}
+
+		if written > days+1 {
+			t.Errorf("the periodic exchange wrote %d layouts in %d days, want one a day", written, days)
+		}
+	})
 }

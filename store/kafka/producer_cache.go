@@ -50,7 +50,7 @@ func (c *cachedProducerState) applyAck(leaderEpoch int32, ack *store.Ack) {
 // allowsSending reports whether a batch may go to a leader without a lookup of its producer.
 func (c *cachedProducerState) allowsSending(baseSeq int64, leaderEpoch int32, expiry producerExpiry) bool {
 	if baseSeq == 0 {
-		return true // it would also be sent if the lookup found nothing
+		return true // a new producer begins there, so only a late retry needs a lookup
 	}
 	if leaderEpoch != c.leaderEpoch {
 		return false // a leader that has restarted with an empty partition knows no producer

@@ -139,13 +139,17 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 }
 
 // sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores deleted
-// records, and whether a value was sent as JSON, text or bytes.
+// records, whether a value was sent as JSON, text or bytes, the formatting of JSON, and a multipart form's boundary.
 func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
-	return compareRecords(b, stored, offset, false)
+	return allRecordsMatch(b, stored, offset, false)
 }
 
-// compareRecords is like [sameRecords], but can ignore the records' timestamps.
-func compareRecords(b *batch.Batch, stored []*kgo.Record, offset int64, ignoreTimes bool) bool {
+// sameRecordsApartFromTimes is like [sameRecords], but ignores the records' timestamps.
+func sameRecordsApartFromTimes(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
+	return allRecordsMatch(b, stored, offset, true)
+}
+
+func allRecordsMatch(b *batch.Batch, stored []*kgo.Record, offset int64, ignoreTimes bool) bool {
 	whole, err := batch.Parse(b.Bytes)
 	var r batch.Reader
 	if err != nil || r.ResetVerified(b.Bytes) != nil {
@@ -177,7 +181,8 @@ func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange, ignore
 	var theirs batch.Record
 	fromKafkaRecord(&theirs, stored, time.Time{})
 	bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
-	sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value)
+	sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value) ||
+		repeat.SameForm(mine, &theirs)
 	if !sameValue || !sameBytes(mine.Key, theirs.Key) {
 		return false
 	}

@@ -76,3 +76,24 @@ func TestOutdatedSizeLimitIsTheBrokersOwn(t *testing.T) {
 		}
 	}
 }
+
+func TestTopicSyncsIfOneReplicaCanAcknowledge(t *testing.T) {
+	for _, c := range []struct {
+		replicas, defaultMinInSync int
+		isMinInSyncForbidden       bool
+		wantSync                   bool
+	}{
+		{replicas: 1, defaultMinInSync: 2, wantSync: true},
+		{replicas: 2, defaultMinInSync: 1, wantSync: true},
+		{replicas: 2, defaultMinInSync: 2},
+		{replicas: 3, defaultMinInSync: 1},
+		{replicas: 3, defaultMinInSync: 2, isMinInSyncForbidden: true},
+		{replicas: 3, defaultMinInSync: 1, isMinInSyncForbidden: true, wantSync: true},
+		{replicas: 3, isMinInSyncForbidden: true, wantSync: true},
+	} {
+		s := Store{defaultMinInSync: c.defaultMinInSync}
+		if got := s.chooseSafetyConfigs(c.replicas, c.isMinInSyncForbidden)[flushMessages] != nil; got != c.wantSync {
+			t.Errorf("%+v: the topic syncs: %t", c, got)
+		}
+	}
+}
