@@ -14,11 +14,10 @@ import (
 // claimName fences all earlier holders of the name, including this relay's previous session. None of their appends can
 // be stored afterwards, so the bookmarks that are read next are final.
 func (r *relay) claimName(ctx context.Context) error {
-	var claim openapi.Producer
-	err := r.target.retry(ctx, func() (err error) {
-		claim, err = r.Target.ClaimProducer(ctx, r.Name)
-		return err
-	})
+	claim, err := r.sendClaim(ctx)
+	if errors.Is(err, producer.CodeInvalidArgument) {
+		claim, err = r.claimForgottenName(ctx, err)
+	}
 	if err != nil {
 		return fmt.Errorf("cannot claim the name %s: %w", r.Name, err)
 	}
@@ -28,6 +27,32 @@ func (r *relay) claimName(ctx context.Context) error {
 
 	r.claim = &claim
 	return nil
+}
+
+func (r *relay) sendClaim(ctx context.Context) (claim openapi.Producer, err error) {
+	err = r.target.retry(ctx, func() (err error) {
+		claim, err = r.Target.ClaimProducer(ctx, r.Name)
+		return err
+	})
+	return claim, err
+}
+
+// claimForgottenName handles the refusal with which a gateway reports that Kafka has forgotten the name. With
+// --from-consumer, the relay knows where to go on, so it deletes the name and claims a new one.
+func (r *relay) claimForgottenName(ctx context.Context, refusal error) (claim openapi.Producer, err error) {
+	if now, err := r.describeName(ctx); err != nil || now != nil {
+		return claim, refusal // it has another cause
+	}
+	if !r.FromConsumer {
+		return claim, fmt.Errorf("%w; for a relay, add --from-consumer instead, which goes on at the position of "+
+			"the consumer %s", refusal, ConsumerName(r.Name))
+	}
+
+	err = r.target.retry(ctx, func() error { return r.Target.DeleteProducer(ctx, r.Name) })
+	if err != nil && !errors.Is(err, producer.CodeUnknownProducerID) {
+		return claim, err
+	}
+	return r.sendClaim(ctx)
 }
 
 // describeName returns the name's state on the target, or nil if the target does not know the name.
