@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	python        = flag.String("python", "python3", "a Python that has httpx and confluent-kafka")
+	python        = flag.String("python", "python3", "a Python that has urllib3, certifi and confluent-kafka")
 	nodeModules   = flag.String("node-modules", "", "a directory that has kafkajs")
 	releaseSource = flag.String("release-source", "", "the source of the earlier release")
 )

@@ -173,11 +173,6 @@ class RecreatedTopicTest(StoppedClockCase):
         self.assertEqual(self.gateway.lookups, 1)
 
 
-def drop_auto_create_header(_, response):
-    """An event hook that makes the server look like one before 0.23."""
-    response.headers.pop("Auto-Create", None)
-
-
 class AutoCreateTest(StoppedClockCase):
     """The server would create the topic with one partition, but not within ten minutes of its deletion."""
 
@@ -185,20 +180,18 @@ class AutoCreateTest(StoppedClockCase):
 
     def test_keys_stay_in_a_topic_that_returns(self):
         for write in send, append, transact:
-            for kind, intercept in ("new", None), ("old", after(drop_auto_create_header)):
-                with self.subTest(write=write.__name__, server=kind):
-                    topic = self.topic(write.__name__ + kind, 3)
-                    log = self.client(self.server.url, intercept=intercept)
-                    write(log, topic, KEY_OF_LAST_PARTITION)
-                    self.now += 61
+            with self.subTest(write.__name__):
+                topic, log = self.topic(write.__name__, 3), self.client(self.server.url)
+                write(log, topic, KEY_OF_LAST_PARTITION)
+                self.now += 61
 
-                    self.log.delete_topic(topic)
-                    for _ in range(3):
-                        with self.assertRaisesRegex(Error, "unknown-(topic|partition)"):
-                            write(log, topic, KEY_OF_LAST_PARTITION)
-                    self.log.create_topic(topic, 3)
+                self.log.delete_topic(topic)
+                for _ in range(3):
+                    with self.assertRaisesRegex(Error, "unknown-(topic|partition)"):
+                        write(log, topic, KEY_OF_LAST_PARTITION)
+                self.log.create_topic(topic, 3)
 
-                    self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
+                self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
 
     def test_no_record_is_routed_while_the_server_would_not_create_its_topic(self):
         """The topic could return between the lookup and the write, and would then accept the wrong partition."""
