@@ -7,6 +7,7 @@
 // A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number. The request option `member`
 // names a JSON field that a valid response must have.
 import { isRefusal, OncelogError } from "../errors.js";
+import { mayLackOffers } from "./program.js";
 import { changedSince, formatRanges } from "./ranges.js";
 import { maxCommits } from "./transaction_size.js";
 /** Returns the index of the commit for which the server has refused a transaction. */
@@ -23,9 +24,11 @@ export class CommitRequests {
     }
     /** Commits one partition. */
     async sendAlone(commit, deadline, signal) {
-        const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
-        const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after, offer }), signal };
-        await this.#timed(() => this.#job.server.call("PUT", `${this.#claims.url}/partitions/${partition}`, request));
+        await this.#sendWithOffers([commit], () => {
+            const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
+            const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after, offer }), signal };
+            return this.#job.server.call("PUT", `${this.#claims.url}/partitions/${partition}`, request);
+        });
         this.#claims.noteRenewed(commit.lease);
     }
     /**
@@ -102,9 +105,11 @@ export class CommitRequests {
     }
     /** Sends commits as one transaction, and retries it until the deadline. Returns the server's refusal, if any. */
     async #sendAsTransaction(commits, deadline, signal) {
-        const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
         try {
-            await this.#timed(() => this.#job.server.call("POST", "/transactions", { member: "appends", deadline, body, signal }));
+            await this.#sendWithOffers(commits, () => {
+                const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
+                return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, body, signal });
+            });
         }
         catch (error) {
             if (error instanceof OncelogError && !error.retryable)
@@ -115,6 +120,24 @@ export class CommitRequests {
             this.#claims.noteRenewed(lease);
         return undefined;
     }
+    /** Calls `write`, which sends the commits. If the server may have refused their offers, it is called again, and leaves those out. */
+    async #sendWithOffers(commits, write) {
+        const hasOffers = commits.some(({ lease }) => this.#needsOfferNumber(lease));
+        try {
+            await this.#timed(write);
+        }
+        catch (error) {
+            if (!hasOffers || !mayLackOffers(error))
+                throw error;
+            this.#job.program.usesOffers = false;
+            await this.#timed(write);
+        }
+    }
+    /** Tells whether a lease's commits carry the number of its offer; see offers.ts. */
+    #needsOfferNumber(lease) {
+        const { usesOffers, offered } = this.#job.program;
+        return usesOffers && offered.has(lease);
+    }
     /** Tells the claim policy how long a write took, if it succeeds. */
     async #timed(write) {
         const began = performance.now();
@@ -123,12 +146,13 @@ export class CommitRequests {
         this.#claims.policy.noteWrite(now, now - began);
     }
     /** Returns a commit in the API's form. The server adds its ranges to the stored ones, so it includes only those that are new. */
-    #describe({ lease, nextOffset, done, offer }) {
+    #describe({ lease, nextOffset, done }) {
         const { topic, consumer, takesPositions } = this.#job;
         const { partition, generation, cursor } = lease;
         const within = cursor ? { within: cursor.text } : {};
         const after = takesPositions && lease.after !== undefined ? { after: lease.after } : {};
+        const offer = this.#needsOfferNumber(lease) ? { offer: lease.offerNumber } : {};
         const ranges = formatRanges(changedSince(done, lease.committed?.done));
-        return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...(offer ? { offer } : {}), ...(ranges ? { done: ranges } : {}) };
+        return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...offer, ...(ranges ? { done: ranges } : {}) };
     }
 }

@@ -8,7 +8,7 @@ const due = 1 / 3;
 const dueSoon = 1 / 6;
 /** A deadline that allows one attempt. The loop sends a failed renewal again. */
 const noRetries = 0;
-const renewalOf = (lease) => ({ lease, nextOffset: lease.position, done: [] });
+export const renewalOf = (lease) => ({ lease, nextOffset: lease.position, done: [] });
 export class Renewals {
     #claims;
     #requests;

@@ -3,20 +3,20 @@
 // An unproven program (program.ts) "offers" each lease whose records wait for a retry, and withdraws the offer before its next
 // handler call. None of its calls has succeeded, so a takeover repeats nothing.
 //
-// A commit that repeats the lease's position carries the offer's number. An odd number offers, and the next even one withdraws.
-// The server keeps the highest, so a late copy of an offer cannot reopen it.
+// Offers and withdrawals are sent as renewals with a number. An odd number offers, and the next even one withdraws. The server
+// keeps the highest, so a late copy of an offer cannot reopen it. A commit without a number withdraws too, so all commits of an
+// offered lease repeat its number.
 import { hasCode, OncelogError } from "../errors.js";
 import { pause } from "../server.js";
 import type { Claims, PartitionLease } from "./claim.js";
 import type { CommitRequests, PartitionCommit } from "./commit_requests.js";
 import type { Job } from "./job.js";
-import { mayLackOffers } from "./program.js";
+import { renewalOf } from "./renewals.js";
 
 /** An offer waits this long, so that many leases share a request, and a quick retry needs none. */
 const delayMs = 100;
 
 const isOffer = (number: number): boolean => number % 2 === 1;
-const commitOf = (lease: PartitionLease, offer: number): PartitionCommit => ({ lease, nextOffset: lease.position, done: [], offer });
 
 /** The offers of one worker. */
 export class Offers {
@@ -83,7 +83,8 @@ export class Offers {
       if (!isNeeded || !this.#isHeld(lease)) continue;
 
       program.offered.add(lease);
-      commits.push(commitOf(lease, ++lease.offerNumber));
+      lease.offerNumber++;
+      commits.push(renewalOf(lease));
     }
     this.#changes.clear();
     return commits;
@@ -102,22 +103,13 @@ export class Offers {
     const { stop } = this.#job;
     while (this.#isHeld(lease)) {
       try {
-        return await this.#requests.sendAlone(commitOf(lease, lease.offerNumber), Infinity, stop);
+        return await this.#requests.sendAlone(renewalOf(lease), Infinity, stop);
       } catch (error) {
         if (!(error instanceof OncelogError)) throw error;
-        if (!hasCode(error, "offset-behind")) return this.#noteRefusal(lease, error);
+        if (!hasCode(error, "offset-behind")) return this.#claims.noteLost(lease, error);
       }
       await pause(delayMs, stop); // another commit has moved the position, and its response will update the lease
     }
-  }
-
-  #noteRefusal(lease: PartitionLease, refusal: OncelogError): void {
-    const lacksOffers = mayLackOffers(refusal);
-    if (lacksOffers) this.#job.program.usesOffers = false;
-
-    // A refused offer needs no withdrawal. But after a refused withdrawal, another program could take the lease during a call.
-    if (lacksOffers && isOffer(lease.offerNumber)) lease.offerNumber++;
-    else this.#claims.noteLost(lease, refusal);
   }
 
   #isHeld(lease: PartitionLease): boolean {

@@ -13,7 +13,7 @@ const dueSoon = 1 / 6;
 /** A deadline that allows one attempt. The loop sends a failed renewal again. */
 const noRetries = 0;
 
-const renewalOf = (lease: PartitionLease): PartitionCommit => ({ lease, nextOffset: lease.position, done: [] });
+export const renewalOf = (lease: PartitionLease): PartitionCommit => ({ lease, nextOffset: lease.position, done: [] });
 
 export class Renewals {
   readonly #claims: Claims;

@@ -6,8 +6,6 @@ import { type Progress } from "./ranges.js";
 /** One partition's entry in a commit request. It stores the consumer's position, and renews the lease. */
 export interface PartitionCommit extends Progress {
     lease: PartitionLease;
-    /** The number that offers the lease to other programs, or withdraws that offer; see offers.ts. */
-    offer?: number;
 }
 /** A commit that is stored in one transaction with results or dead letters. */
 export interface CommitWithRecords extends PartitionCommit {

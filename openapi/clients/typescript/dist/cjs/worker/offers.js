@@ -6,15 +6,15 @@ exports.Offers = void 0;
 // An unproven program (program.ts) "offers" each lease whose records wait for a retry, and withdraws the offer before its next
 // handler call. None of its calls has succeeded, so a takeover repeats nothing.
 //
-// A commit that repeats the lease's position carries the offer's number. An odd number offers, and the next even one withdraws.
-// The server keeps the highest, so a late copy of an offer cannot reopen it.
+// Offers and withdrawals are sent as renewals with a number. An odd number offers, and the next even one withdraws. The server
+// keeps the highest, so a late copy of an offer cannot reopen it. A commit without a number withdraws too, so all commits of an
+// offered lease repeat its number.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
-const program_js_1 = require("./program.js");
+const renewals_js_1 = require("./renewals.js");
 /** An offer waits this long, so that many leases share a request, and a quick retry needs none. */
 const delayMs = 100;
 const isOffer = (number) => number % 2 === 1;
-const commitOf = (lease, offer) => ({ lease, nextOffset: lease.position, done: [], offer });
 /** The offers of one worker. */
 class Offers {
     #job;
@@ -75,7 +75,8 @@ class Offers {
             if (!isNeeded || !this.#isHeld(lease))
                 continue;
             program.offered.add(lease);
-            commits.push(commitOf(lease, ++lease.offerNumber));
+            lease.offerNumber++;
+            commits.push((0, renewals_js_1.renewalOf)(lease));
         }
         this.#changes.clear();
         return commits;
@@ -92,26 +93,16 @@ class Offers {
         const { stop } = this.#job;
         while (this.#isHeld(lease)) {
             try {
-                return await this.#requests.sendAlone(commitOf(lease, lease.offerNumber), Infinity, stop);
+                return await this.#requests.sendAlone((0, renewals_js_1.renewalOf)(lease), Infinity, stop);
             }
             catch (error) {
                 if (!(error instanceof errors_js_1.OncelogError))
                     throw error;
                 if (!(0, errors_js_1.hasCode)(error, "offset-behind"))
-                    return this.#noteRefusal(lease, error);
+                    return this.#claims.noteLost(lease, error);
             }
             await (0, server_js_1.pause)(delayMs, stop); // another commit has moved the position, and its response will update the lease
         }
-    }
-    #noteRefusal(lease, refusal) {
-        const lacksOffers = (0, program_js_1.mayLackOffers)(refusal);
-        if (lacksOffers)
-            this.#job.program.usesOffers = false;
-        // A refused offer needs no withdrawal. But after a refused withdrawal, another program could take the lease during a call.
-        if (lacksOffers && isOffer(lease.offerNumber))
-            lease.offerNumber++;
-        else
-            this.#claims.noteLost(lease, refusal);
     }
     #isHeld(lease) {
         return !lease.lost && this.#claims.held.has(lease) && !this.#job.stop.aborted;

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Renewals = void 0;
+exports.Renewals = exports.renewalOf = void 0;
 // Renews a worker's leases in the background. A renewal is a commit that repeats the lease's position.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
@@ -12,6 +12,7 @@ const dueSoon = 1 / 6;
 /** A deadline that allows one attempt. The loop sends a failed renewal again. */
 const noRetries = 0;
 const renewalOf = (lease) => ({ lease, nextOffset: lease.position, done: [] });
+exports.renewalOf = renewalOf;
 class Renewals {
     #claims;
     #requests;
@@ -30,7 +31,7 @@ class Renewals {
     }
     /** Returns the renewals that are worth adding to a request. */
     dueSoon() {
-        return this.#olderThan(dueSoon).map(renewalOf);
+        return this.#olderThan(dueSoon).map(exports.renewalOf);
     }
     async #renewLoop() {
         const { signal } = this.#closed;
@@ -56,7 +57,7 @@ class Renewals {
     }
     async #renewAlone(lease) {
         try {
-            await this.#requests.sendAlone(renewalOf(lease), noRetries, this.#closed.signal);
+            await this.#requests.sendAlone((0, exports.renewalOf)(lease), noRetries, this.#closed.signal);
         }
         catch (error) {
             const isOvertakenByCommit = (0, errors_js_1.hasCode)(error, "offset-behind");
