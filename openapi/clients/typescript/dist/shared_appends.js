@@ -19,6 +19,13 @@ const maxRequestSize = 128 << 10;
  */
 const maxAloneDuringDiscovery = 16;
 const maxDiscoveryMs = 1_000;
+/**
+ * With this preference, the server chooses the partition again, by the same hash but with the topic's current count. Programs that
+ * know different counts thus still send a key to one partition.
+ */
+export const routeByKey = "partition=by-key";
+/** Tells whether the client has chosen a record's partition by a hash, and not the program. */
+export const isRoutedByKey = (record) => record.partition === undefined;
 /** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
 const runtimeCanShare = () => isProcess && !isEdgeFunction();
 /**
@@ -75,7 +82,10 @@ export class SharedAppends {
                 this.#timer = setTimeout(() => this.#start(), delayMs);
                 return;
             }
-            this.#takeSlot(this.#take(canShare ? maxItems : 1));
+            // The preference `routeByKey` applies to a whole request. Splitting only here keeps requests large if both kinds alternate.
+            const taken = this.#take(canShare ? maxItems : 1);
+            this.#takeSlot(taken.filter(({ append }) => isRoutedByKey(append.record)));
+            this.#takeSlot(taken.filter(({ append }) => !isRoutedByKey(append.record)));
         }
     }
     /** Returns when the next append may go alone, while the route cannot be used. */
@@ -96,6 +106,8 @@ export class SharedAppends {
         return this.#waiting.splice(0, end < 0 ? Infinity : end);
     }
     #takeSlot(members) {
+        if (members.length === 0)
+            return;
         const slot = { freeAt: performance.now() + maxHoldMs };
         this.#slot = slot;
         this.#inFlight++;
@@ -118,7 +130,8 @@ export class SharedAppends {
     /** Makes one attempt, and returns what it means for each append. It never rejects. */
     async #post(appends) {
         const body = `{"appends":[${appends.map(encodeItem).join()}]}`;
-        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer: "partial-acks", fence: appends[0]?.fence, body };
+        const prefer = appends.every(({ record }) => isRoutedByKey(record)) ? `partial-acks, ${routeByKey}` : "partial-acks";
+        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer, fence: appends[0]?.fence, body };
         const result = await this.#server.attempt("POST", "/appends", request);
         if ("error" in result) {
             // The server's refusal of some items, such as a reused key, is no reason to stop sharing.
@@ -143,7 +156,7 @@ function encodeItem({ record, partition, key }) {
 }
 /**
  * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
- * not, because a duplicate names that of its original.
+ * not, because the server may have chosen another, and a duplicate names that of its original.
  */
 function matchAcks(appends, responses) {
     if (!Array.isArray(responses) || responses.length !== appends.length)
@@ -151,7 +164,9 @@ function matchAcks(appends, responses) {
     const fits = ({ record }, i) => responses[i]?.topic === record.topic;
     return appends.every(fits) ? responses.map(ackOf) : undefined;
 }
-export const ackOf = ({ partition, baseOffset, duplicate }) => ({ partition, offset: baseOffset, duplicate });
+export function ackOf({ partition, baseOffset, duplicate, uncompared }) {
+    return { partition, offset: baseOffset, duplicate, uncompared: Boolean(uncompared) };
+}
 /** Returns each append's share of a failed request. The server lists the items that it has refused or stored. */
 function turnsAfterFailure(appends, { error, retryAfterMs }) {
     if (!(error instanceof OncelogError))

@@ -13,7 +13,7 @@ import { checkOptions } from "./options.js";
 import { encode, fromByteString, partitionOf, route } from "./record.js";
 import { checkReturned } from "./returned.js";
 import { path } from "./server.js";
-import { ackOf, SharedAppends } from "./shared_appends.js";
+import { ackOf, isRoutedByKey, routeByKey, SharedAppends } from "./shared_appends.js";
 import { nameOf, refuseNonText } from "./slips.js";
 /** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors. */
 export async function collect(fill, subject, context) {
@@ -58,8 +58,13 @@ export class Writer {
         const chosen = route(record, partitions, () => partitionOf(key, partitions));
         const fence = await this.#fence.header(record.topic);
         const turn = inKafka ? undefined : await this.#shared.join({ record, partition: chosen, key, fence });
+        const noteRouting = (ack) => {
+            if (ack.partition !== chosen && !ack.duplicate)
+                this.#topics.noteRerouted(record.topic);
+            return ack;
+        };
         if (turn?.ack)
-            return turn.ack;
+            return noteRouting(turn.ack);
         try {
             const url = path("topics", record.topic, "partitions", chosen, "batches");
             // Only a gateway needs the id pool, because Kafka keeps each idempotency key in memory for days. A server with its own disk
@@ -75,9 +80,10 @@ export class Writer {
                 fence,
                 body: `{"records":[${record.json}]}`,
                 idempotencyKey: headerValue(key),
+                prefer: isRoutedByKey(record) ? routeByKey : undefined,
                 mayBeStored: turn?.mayBeStored,
             };
-            return ackOf(await this.#server.call("POST", url, request, turn?.firstAttempt));
+            return noteRouting(ackOf(await this.#server.call("POST", url, request, turn?.firstAttempt)));
         }
         catch (error) {
             this.#topics.noteFailedWrite(record.topic, chosen, error);
@@ -146,9 +152,9 @@ export class Writer {
         });
         // The response has one entry for each batch. Turn those into one acknowledgement for each record, in the caller's order.
         const acks = [];
-        for (const [b, { partition, baseOffset }] of stored.entries()) {
+        for (const [b, { partition, baseOffset, uncompared }] of stored.entries()) {
             for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
-                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate };
+                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate, uncompared: Boolean(uncompared) };
             }
         }
         return acks;

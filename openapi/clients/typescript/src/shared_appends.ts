@@ -31,6 +31,15 @@ export interface KeyedAppend {
   fence: FenceHeader | undefined;
 }
 
+/**
+ * With this preference, the server chooses the partition again, by the same hash but with the topic's current count. Programs that
+ * know different counts thus still send a key to one partition.
+ */
+export const routeByKey = "partition=by-key";
+
+/** Tells whether the client has chosen a record's partition by a hash, and not the program. */
+export const isRoutedByKey = (record: Outgoing): boolean => record.partition === undefined;
+
 /** What has become of an append that has joined. Without an `ack`, its caller sends it alone, and then calls `leave`. */
 export interface Turn {
   ack?: Ack;
@@ -116,7 +125,11 @@ export class SharedAppends {
         this.#timer = setTimeout(() => this.#start(), delayMs);
         return;
       }
-      this.#takeSlot(this.#take(canShare ? maxItems : 1));
+
+      // The preference `routeByKey` applies to a whole request. Splitting only here keeps requests large if both kinds alternate.
+      const taken = this.#take(canShare ? maxItems : 1);
+      this.#takeSlot(taken.filter(({ append }) => isRoutedByKey(append.record)));
+      this.#takeSlot(taken.filter(({ append }) => !isRoutedByKey(append.record)));
     }
   }
 
@@ -140,6 +153,8 @@ export class SharedAppends {
   }
 
   #takeSlot(members: Waiting[]): void {
+    if (members.length === 0) return;
+
     const slot = { freeAt: performance.now() + maxHoldMs };
     this.#slot = slot;
     this.#inFlight++;
@@ -163,7 +178,8 @@ export class SharedAppends {
   /** Makes one attempt, and returns what it means for each append. It never rejects. */
   async #post(appends: KeyedAppend[]): Promise<Turn[]> {
     const body = `{"appends":[${appends.map(encodeItem).join()}]}`;
-    const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer: "partial-acks", fence: appends[0]?.fence, body };
+    const prefer = appends.every(({ record }) => isRoutedByKey(record)) ? `partial-acks, ${routeByKey}` : "partial-acks";
+    const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer, fence: appends[0]?.fence, body };
     const result = await this.#server.attempt<Schemas["AppendsResponse"]>("POST", "/appends", request);
 
     if ("error" in result) {
@@ -190,7 +206,7 @@ function encodeItem({ record, partition, key }: KeyedAppend): string {
 
 /**
  * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
- * not, because a duplicate names that of its original.
+ * not, because the server may have chosen another, and a duplicate names that of its original.
  */
 function matchAcks(appends: KeyedAppend[], responses: Schemas["AppendResponse"][] | undefined): Ack[] | undefined {
   if (!Array.isArray(responses) || responses.length !== appends.length) return undefined;
@@ -199,7 +215,9 @@ function matchAcks(appends: KeyedAppend[], responses: Schemas["AppendResponse"][
   return appends.every(fits) ? responses.map(ackOf) : undefined;
 }
 
-export const ackOf = ({ partition, baseOffset, duplicate }: Schemas["AppendResponse"]): Ack => ({ partition, offset: baseOffset, duplicate });
+export function ackOf({ partition, baseOffset, duplicate, uncompared }: Schemas["AppendResponse"]): Ack {
+  return { partition, offset: baseOffset, duplicate, uncompared: Boolean(uncompared) };
+}
 
 /** Returns each append's share of a failed request. The server lists the items that it has refused or stored. */
 function turnsAfterFailure(appends: KeyedAppend[], { error, retryAfterMs }: FailedAttempt): Turn[] {

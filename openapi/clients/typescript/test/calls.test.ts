@@ -14,7 +14,7 @@ test("append stores a record once", async (t) => {
   const name = await topic("append", [], { partitions: 3 });
   const once = { idempotencyKey: "a" };
   const { partition } = await (await faulty(t, "lost answer", "pass")).append(name, { n: 1 }, once);
-  assert.deepEqual(await client().append(name, { n: 1 }, once), { partition, offset: 0, duplicate: true });
+  assert.deepEqual(await client().append(name, { n: 1 }, once), { partition, offset: 0, duplicate: true, uncompared: false });
   await assert.rejects(client().append(name, { n: 2 }, once), { code: "key-reused" });
   assert.deepEqual(await values(name), [{ n: 1 }]);
 });
@@ -24,7 +24,7 @@ test("an idempotency key is any text", async () => {
   const keys = ["order 17", " order 17 ", '"order 17"', "müller-🚲", "two\nlines", "x".repeat(255), "x".repeat(999), "\ud83d", "\ud83e"];
   for (const duplicate of [false, true]) {
     for (const [offset, idempotencyKey] of keys.entries()) {
-      assert.deepEqual(await client().append(name, 1, { idempotencyKey }), { partition: 0, offset, duplicate });
+      assert.deepEqual(await client().append(name, 1, { idempotencyKey }), { partition: 0, offset, duplicate, uncompared: false });
     }
   }
   for (const key of ["müller-🚲", "x".repeat(999)]) {
@@ -72,6 +72,18 @@ test("a value whose original is erased counts as a duplicate that was not compar
   assert.deepEqual([duplicates, uncompared], [2, 1]);
 });
 
+test("an acknowledgement says if its duplicate was not compared", async () => {
+  const notComparing: typeof fetch = async (url, init) => {
+    const response = await fetch(url, init);
+    return new Response((await response.text()).replaceAll('"duplicate":false', '"duplicate":true,"uncompared":1'), response);
+  };
+  const [log, name] = [new Client(server.url, { fetch: notComparing }), await topic("uncompared-acks")];
+
+  const acks = [await log.send(name, 1), await log.append(name, 2), ...(await log.transaction((tx) => tx.send(name, 3)))];
+
+  assert.deepEqual(acks.map(({ uncompared }) => uncompared), [true, true, true]);
+});
+
 test("an idempotency key may consist of several fields", async () => {
   const [log, name] = [client(), await topic("each-of-two")];
   const orders = ["a1", "b1", "a2", "a1"].map(([tenant, order]) => ({ tenant, order }));
@@ -95,7 +107,7 @@ test("a transaction stores all or nothing, once", async (t) => {
   };
   for (const log of [await faulty(t, "lost answer", "pass"), client()]) {
     const acks = await log.transaction(fill, { idempotencyKey: "once" });
-    assert.deepEqual(acks, [0, 0, 1].map((offset) => ({ partition: 0, offset, duplicate: true })));
+    assert.deepEqual(acks, [0, 0, 1].map((offset) => ({ partition: 0, offset, duplicate: true, uncompared: false })));
   }
   assert.throws(() => ended?.send(a, "too late"), /has ended/);
   const failing = (tx: Transaction) => {
@@ -196,7 +208,7 @@ test("topics are created, described, listed and deleted", async () => {
 test("the first append creates the topic", async (t) => {
   const { url } = await ownServer(t, ["--auto-create-topics", "12"]);
   const log = new Client(url, { producer: "importer" });
-  const ack = { partition: 9, offset: 0, duplicate: false };
+  const ack = { partition: 9, offset: 0, duplicate: false, uncompared: false };
   assert.deepEqual(await new Client(url).send("sent", 1, { key: "100:48069" }), ack);
   assert.deepEqual(await log.append("appended", 1, { key: "100:48069" }), ack);
   assert.equal((await log.place("imported")).nextSeq, 0);

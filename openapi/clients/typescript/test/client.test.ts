@@ -38,7 +38,7 @@ test("what is sent is read", async () => {
   const sent = ["text", new Uint8Array([255, 0]), { a: [1, 2.5, null] }, 17, null, "", new Uint8Array()];
   const options = { key: new Uint8Array([254]), headers: { trace: "1" }, timestamp: new Date(1767323045678) };
   const acks = await Promise.all(sent.map((value) => log.send(name, value, options)));
-  assert.deepEqual(acks.at(-1), { partition: 0, offset: 6, duplicate: false });
+  assert.deepEqual(acks.at(-1), { partition: 0, offset: 6, duplicate: false, uncompared: false });
   assert.deepEqual(await values(name), sent);
   for await (const record of log.read<string>(name, { offset: -7 })) {
     const { key, headers, timestamp } = options;

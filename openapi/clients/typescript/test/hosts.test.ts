@@ -368,7 +368,7 @@ test("a partition does not start again under its id when another one learns of a
   const log = copy((url) => url.endsWith("/partitions/1/batches") && first);
   const first: Promise<unknown> = log.send(name, "visit", { partition: 0 });
   await Promise.all([first, log.send(name, "visit", { partition: 1 })]);
-  assert.deepEqual(await log.send(name, "visit", { partition: 0 }), { partition: 0, offset: 2, duplicate: false });
+  assert.deepEqual(await log.send(name, "visit", { partition: 0 }), { partition: 0, offset: 2, duplicate: false, uncompared: false });
 });
 
 test("copies that draw the same random numbers still append one record each", async (t) => {

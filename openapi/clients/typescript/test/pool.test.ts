@@ -81,8 +81,8 @@ test("a retry is a duplicate", async () => {
     return isAppend(url) && appends.length === 1 ? new Response("", { status: 502 }) : response;
   });
 
-  assert.deepEqual(await log.append(name, "same"), { partition: 0, offset: 0, duplicate: true });
-  assert.deepEqual(await log.append(name, "same"), { partition: 0, offset: 1, duplicate: false });
+  assert.deepEqual(await log.append(name, "same"), { partition: 0, offset: 0, duplicate: true, uncompared: false });
+  assert.deepEqual(await log.append(name, "same"), { partition: 0, offset: 1, duplicate: false, uncompared: false });
 });
 
 test("the late request of a call that gave up does not replace the next call", async () => {
@@ -100,7 +100,7 @@ test("the late request of a call that gave up does not replace the next call", a
 
   await assert.rejects(log.append(name, "same"), { outcome: "unknown" });
 
-  for (const offset of [1, 2]) assert.deepEqual(await log.append(name, "same"), { partition: 0, offset, duplicate: false });
+  for (const offset of [1, 2]) assert.deepEqual(await log.append(name, "same"), { partition: 0, offset, duplicate: false, uncompared: false });
 });
 
 test("a new id follows the last epoch", async () => {
@@ -240,7 +240,7 @@ test("send gets an id before the pool uses up the quota", async (t) => {
 
   await Promise.all(upTo(5).map(() => log.append("quota", "same")));
 
-  assert.deepEqual(await log.send("quota", "same"), { partition: 0, offset: 5, duplicate: false });
+  assert.deepEqual(await log.send("quota", "same"), { partition: 0, offset: 5, duplicate: false, uncompared: false });
   assert.deepEqual([idsOf(appends), appends.filter(({ key }) => key)], [2, []]);
 });
 

@@ -39,7 +39,7 @@ const writes: Record<string, (log: Client, name: string, key: string) => Promise
 };
 
 for (const [method, write] of Object.entries(writes)) {
-  test(`${method} uses the lower count after one refusal`, async () => {
+  test(`${method} uses the lower count after at most one refusal`, async () => {
     for (const [kind, log] of Object.entries({ server: client(), gateway: gateway().log })) {
       const name = await topic(`${method}-${kind}`, [], { partitions: 3 });
       const key = String((await expected(name)).indexOf(2));
@@ -47,12 +47,25 @@ for (const [method, write] of Object.entries(writes)) {
 
       await client().deleteTopic(name);
       await topic(name, [], { partitions: 2 });
-      await assert.rejects(write(log, name, key), { code: "unknown-partition" });
+      const isRoutedByServer = method === "append" && kind === "server"; // on a gateway, it has no idempotency key
+      if (!isRoutedByServer) await assert.rejects(write(log, name, key), { code: "unknown-partition" });
       await write(log, name, key);
       assert.deepEqual(await sendKeys(log, name), await expected(name));
     }
   });
 }
+
+test("append follows a topic that returns with more partitions, and send learns the count from it", async () => {
+  const [log, name] = [client(), await topic("more")];
+  await log.append(name, 1);
+  await client().deleteTopic(name);
+  await topic(name, [], { partitions: 4 });
+  const partitions = await expected(name);
+  const key = String(partitions.indexOf(3));
+
+  assert.equal((await log.append(name, 1, { key })).partition, 3);
+  assert.deepEqual(await sendKeys(log, name), partitions);
+});
 
 for (const [method, write] of Object.entries(writes)) {
   test(`${method} finds a topic that was created after an earlier call's lookup began`, async () => {

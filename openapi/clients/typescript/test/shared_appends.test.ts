@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { Client, type ClientOptions, type OncelogError } from "oncelog";
 import { all, gate, harness, ownServer, quiet, startProxy, stoppable, until, upTo } from "./harness.js";
 
-const { server, topic, values, client } = harness();
+const { server, topic, values, client, request } = harness();
 
 type Fate = (send: () => Promise<Response>) => Promise<Response>;
 const pass: Fate = (send) => send();
@@ -114,6 +114,18 @@ test("a retry whose original is in another partition makes no duplicates of its 
 
   assert.deepEqual(acks.map(({ partition, duplicate }) => [partition, duplicate]), [[0, false], [1, true], [0, false]]);
   assert.deepEqual([line.shared, line.alone], [[["a", "b", "c"]], []]);
+});
+
+test("the server routes by the current partition count, unless the program has chosen the partition", async (t) => {
+  const { line, log } = await sharingClient(t, "grown");
+  await log.append("grown", "first");
+  await request("PATCH", "/topics/grown", '{"partitions":8}');
+  const expected = await Promise.all(upTo(8).map(async (n) => (await client().send("grown", n, { key: `${n}` })).partition));
+
+  const acks = await Promise.all(upTo(8).flatMap((n) => [log.append("grown", n, { key: `${n}` }), log.append("grown", n, { key: `${n}`, partition: 0 })]));
+
+  assert.deepEqual(acks.map(({ partition, duplicate }) => [partition, duplicate]), expected.flatMap((partition) => [[partition, false], [0, false]]));
+  assert.deepEqual(line.shared.map((keys) => keys.length), [8, 8]);
 });
 
 test("a short outage fails no append of a burst, and makes no duplicate", async (t) => {

@@ -41,7 +41,7 @@ test("a record after the end is no duplicate", async () => {
   await log.append(name, "once", { idempotencyKey: "a" });
   await log.closeTopic(name);
   for (const each of [log, other, other]) await assert.rejects(each.send(name, "same"), { code: "topic-closed" });
-  assert.deepEqual(await log.append(name, "once", { idempotencyKey: "a" }), { partition: 0, offset: 2, duplicate: true });
+  assert.deepEqual(await log.append(name, "once", { idempotencyKey: "a" }), { partition: 0, offset: 2, duplicate: true, uncompared: false });
 });
 
 test("a failed record keeps its topic open", async () => {
@@ -68,7 +68,7 @@ test("a name is used again after a deletion, and a place outlasts the end", asyn
   const named = new Client(server.url, { producer: "importer" });
   for (const log of [client(), named]) {
     for (const _ of upTo(2)) {
-      assert.deepEqual(await log.send(await topic("again"), "same"), { partition: 0, offset: 0, duplicate: false });
+      assert.deepEqual(await log.send(await topic("again"), "same"), { partition: 0, offset: 0, duplicate: false, uncompared: false });
       await log.deleteTopic("again");
     }
   }

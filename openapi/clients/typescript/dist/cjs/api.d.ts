@@ -18,7 +18,7 @@ export interface paths {
          *
          *     Status 200 means that every batch is stored. Otherwise the response is the problem of one failed batch, and its `detail` says which. A single server prefers a 5xx or 429. Its `outcome` is `unknown` if any batch may be stored, and its `errors` field points at each batch that certainly is not, as in `/appends/3`. With the header `Prefer: partial-acks`, its `acks` field acknowledges the batches that are stored. A body that is malformed, or has a record key that the caller may not use, stores nothing.
          *
-         *     Instead of `pid`, `epoch` and `baseSeq`, all items may have the string `idempotencyKey`, of 1 to 255 bytes without control characters. The schema omits this form, which client libraries use for concurrent appends. Each such item means what it means on its partition's route with that Idempotency-Key: it counts as one request for the quota, may create its topic, and is covered by the header Producer-Fence. Items may name the same partition, and have no order. A gateway refuses them with `unsupported`.
+         *     Instead of `pid`, `epoch` and `baseSeq`, all items may have the string `idempotencyKey`, of 1 to 255 bytes without control characters. The schema omits this form, which client libraries use for concurrent appends. Each such item means what it means on its partition's route with that Idempotency-Key: it counts as one request for the quota, may create its topic, and is covered by the headers Producer-Fence and `Prefer: partition=by-key`. Items may name the same partition, and have no order. A gateway refuses them with `unsupported`.
          *
          *     To test whether a proxy lets this route through, send an empty list with the header `Prefer: probe`. The response is 200 with an empty list.
          *
@@ -954,6 +954,10 @@ export interface paths {
          *
          *     A named producer can send the header `Producer-Fence: PID/EPOCH` with the values of its claim. The append then fails with producer-fenced if the name has since been claimed again or deleted. A server with the capability `fence` repeats the header in its response; others ignore it.
          *
+         *     If you have chosen the partition by hashing a key, and send an Idempotency-Key, add the header `Prefer: partition=by-key`. The server then hashes the first record's key, or else the idempotency key, with the topic's current number of partitions, and the response names the partition. It does not if the batch has an `expectedOffset`.
+         *
+         *     When you retry a batch whose `baseSeq` is 0, send the header `Oncelog-Retry-Age`, with the milliseconds since you first sent it. If Kafka may have forgotten the first attempt, a gateway then fails with producer-expired instead of storing the batch again.
+         *
          *     Scope: `produce`.
          */
         post: operations["appendBatch"];
@@ -1123,6 +1127,8 @@ export interface paths {
          *     An NDJSON body (application/x-ndjson, application/jsonl or similar) is stored as one record per non-blank line. The records form one atomic batch with one idempotency key.
          *
          *     With `idempotencyKeyFrom=each:/id` or `each:digest`, each record has its own idempotency key. The body may be NDJSON, JSON lines sent as application/json, or a JSON array with one record per element; any other JSON is a single record. Records whose idempotency key is already known are skipped, and the others are stored as one atomic batch per partition. This requires the `record-keys` capability.
+         *
+         *     A record whose idempotency key belongs to a different record is refused with `key-reused`. With a key for each record, the request's other records are stored nevertheless, and the error names the refused ones.
          *
          *     With `keyFrom`, the server extracts each record's key from the given location, and chooses the partition by that key. `maxBatchBytes` applies to the whole request. If the request fails after the records for some partitions were stored, the error's `outcome` is `unknown`, and a retry stores the rest. Older servers ignore `keyFrom`, so check that GET /limits lists the `key-from` capability.
          *
@@ -1456,7 +1462,7 @@ export interface components {
             topic: string;
             /**
              * Format: int64
-             * @description How many records of a duplicate could not be compared with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
+             * @description How many records are, or may be, duplicates that the server could not compare with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
              * @example 0
              */
             uncompared?: number;
@@ -2062,6 +2068,11 @@ export interface components {
              */
             differs?: boolean;
             /**
+             * @description True if the original record was erased, so that it can be neither resent nor retried; otherwise absent.
+             * @example false
+             */
+            erased?: boolean;
+            /**
              * @description Why the record failed. For a push (webhook delivery), this is the HTTP status of the last response, `timeout` or `closed`. For a worker, it is the worker's error message, which is withheld if the original record was erased or no longer matches the dead letter.
              * @example 500
              */
@@ -2416,7 +2427,7 @@ export interface components {
             topic: string;
             /**
              * Format: int64
-             * @description How many records of a duplicate could not be compared with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
+             * @description How many records are, or may be, duplicates that the server could not compare with the stored records, for example because those are deleted. They may differ from the stored ones. Absent if there are none.
              * @example 0
              */
             uncompared?: number;
@@ -3641,6 +3652,11 @@ export interface components {
         /** @description ResendRequest identifies a record that a push should deliver to its target URL again. */
         ResendRequest: {
             /**
+             * @description If true, the record is sent only if it still has an open dead letter when its turn comes. Set it for a dead letter from a list, which somebody may have dismissed or resent since.
+             * @example false
+             */
+            ifOpen?: boolean;
+            /**
              * Format: int64
              * @description The offset of the original record.
              * @example 0
@@ -3709,12 +3725,17 @@ export interface components {
                 status: number | null;
             } | null;
             /**
+             * @description True if nothing was sent because ifOpen was set, and the record has no open dead letter; otherwise absent.
+             * @example false
+             */
+            closed?: boolean;
+            /**
              * @description A human-readable explanation of why the record is unavailable. Present only if result is `gone`. The wording may change between releases.
              * @example the record has been erased
              */
             reason?: string;
             /**
-             * @description The outcome of the resend. `accepted`: the target responded with 2xx, and the record's dead letter is now closed. `failed`: the target did not accept the record, and nothing has changed. For the remaining values, no request was sent. `gone`: the record was deleted, or is not at the offset given in its dead letter. `filtered`: the push's filter excludes the record. `waiting`: the record is still pending its regular delivery.
+             * @description The outcome of the resend. `accepted`: the target responded with 2xx, and the record's dead letter is now closed. `failed`: the target did not accept the record, and nothing has changed. For the remaining values, no request was sent. `gone`: the record was deleted, or is not at the offset given in its dead letter, or ifOpen was set and no dead letter is open. `filtered`: the push's filter excludes the record. `waiting`: the record is still pending its regular delivery.
              * @example accepted
              * @enum {string}
              */
@@ -4276,6 +4297,12 @@ export interface components {
              */
             behind?: number;
             /**
+             * Format: int64
+             * @description If state is `waiting`, the offset of an earlier record that a push keeps retrying, and that holds up all later records of the partition, whatever their keys. Absent if this server is retrying no such record.
+             * @example 12
+             */
+            blockedBy?: number;
+            /**
              * @description Whether the push's current filter excludes the record.
              * @example false
              */
@@ -4298,6 +4325,11 @@ export interface components {
                  * @example false
                  */
                 differs?: boolean;
+                /**
+                 * @description True if the original record was erased, so that it can be neither resent nor retried; otherwise absent.
+                 * @example false
+                 */
+                erased?: boolean;
                 /**
                  * @description Why the record failed. For a push (webhook delivery), this is the HTTP status of the last response, `timeout` or `closed`. For a worker, it is the worker's error message, which is withheld if the original record was erased or no longer matches the dead letter.
                  * @example 500
@@ -8250,6 +8282,7 @@ export interface operations {
                      *           "answer": "no such customer",
                      *           "at": "2026-01-02T03:04:05.678Z",
                      *           "differs": false,
+                     *           "erased": false,
                      *           "error": "500",
                      *           "id": "msg_5d41402abc4b2a76b9719d911017c592",
                      *           "offset": 23,
@@ -9147,6 +9180,7 @@ export interface operations {
             content: {
                 /**
                  * @example {
+                 *       "ifOpen": false,
                  *       "offset": 0,
                  *       "partition": 0
                  *     }
@@ -9165,6 +9199,7 @@ export interface operations {
                     /**
                      * @example {
                      *       "attempt": null,
+                     *       "closed": false,
                      *       "reason": "the record has been erased",
                      *       "result": "accepted"
                      *     }
@@ -10976,6 +11011,8 @@ export interface operations {
                 missingKey?: "refuse" | "store";
                 /** @description If true, also close the topic, atomically with the append. Requires the `admin` scope, unless the topic's name has a stream prefix. Ignored if `idempotencyKeyFrom` is given */
                 close?: boolean;
+                /** @description If true, a record with a known idempotency key is skipped as a duplicate even if it differs from the stored one. Use it for a sender that changes a record between attempts */
+                unchecked?: boolean;
             };
             header?: {
                 /** @description Any string that identifies this append. A retry with the same key is not stored again. It must be UTF-8. Other spellings of the name, such as X-Idempotency-Key, work too */
@@ -11582,6 +11619,7 @@ export interface operations {
                      *         {
                      *           "attempt": null,
                      *           "behind": 17,
+                     *           "blockedBy": 12,
                      *           "filtered": false,
                      *           "letter": null,
                      *           "name": "shop",

@@ -31,6 +31,8 @@ export interface Ack {
     offset: number | null;
     /** An earlier attempt had already stored it. */
     duplicate: boolean;
+    /** It counts as a duplicate, but the server could not compare it with the stored record, for example because that is deleted. */
+    uncompared: boolean;
 }
 /** A record that is encoded once, so that each retry sends the same bytes. */
 export interface Outgoing {

@@ -1,6 +1,7 @@
 import type { components } from "./api.js";
 import { OncelogError } from "./errors.js";
 import { type Deadline } from "./transport/deadline.js";
+import { type RetryAge } from "./transport/retry_age.js";
 import { type TokenFunction } from "./transport/token.js";
 import { Uplink } from "./transport/uplink.js";
 export type Schemas = components["schemas"];
@@ -42,7 +43,9 @@ export interface Request {
     /** A shared request may already have stored the record, so a failure has the outcome "unknown". */
     mayBeStored?: boolean | undefined;
     /** The value of the header Prefer. */
-    prefer?: string;
+    prefer?: string | undefined;
+    /** One for each of the request's batches whose `baseSeq` is 0. */
+    retryAges?: RetryAge[];
     /** Sent as the header Producer-Bookmark. */
     bookmark?: string | undefined;
     fence?: FenceHeader | undefined;

@@ -13,6 +13,7 @@ const connect_js_1 = require("./transport/connect.js");
 const deadline_js_1 = require("./transport/deadline.js");
 const exchange_js_1 = require("./transport/exchange.js");
 const http1_js_1 = require("./transport/http1.js");
+const retry_age_js_1 = require("./transport/retry_age.js");
 const token_js_1 = require("./transport/token.js");
 const uplink_js_1 = require("./transport/uplink.js");
 const working_routes_js_1 = require("./transport/working_routes.js");
@@ -50,6 +51,8 @@ const gap = "out-of-order-sequence";
  * credentials is not, because they may have been valid when the copy arrived.
  */
 const rulesOutCopies = ({ code, retryable, status }) => code === gap || (!retryable && ![0, 401, 403].includes(status));
+/** Tells whether the server has forgotten a producer, and cannot say what that has stored. */
+const isForgotten = ({ code, problem }) => code === "producer-expired" && typeof problem?.lastSeq !== "number";
 /** Sends requests, with retries. */
 class Server {
     uplink;
@@ -155,7 +158,8 @@ class Server {
                 const delay = Math.max((0, exports.retryDelayMs)(retries), retryAfterMs);
                 const isBeyondQuota = request.optional && error.code === "rate-limited";
                 if (!error.retryable || error.code === gap || isBeyondQuota || (0, deadline_js_1.givesUp)(request.deadline, performance.now() + delay, error)) {
-                    if (maybeApplied || (copyMayLand && !rulesOutCopies(error)))
+                    const copyMayBeStored = copyMayLand && (!rulesOutCopies(error) || (request.retryAges?.length && isForgotten(error)));
+                    if (maybeApplied || copyMayBeStored)
                         error.outcome = "unknown";
                     throw error;
                 }
@@ -171,7 +175,7 @@ class Server {
                 this.#retrying--;
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, prefer, bookmark, fence, signal, waitMs = 0 }) {
+    async #fetch(method, path, { body, idempotencyKey, prefer, bookmark, fence, retryAges, signal, waitMs = 0 }) {
         const send = this.#options.fetch ?? globalThis.fetch;
         if (typeof send !== "function")
             throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
@@ -186,6 +190,9 @@ class Server {
             headers["Producer-Bookmark"] = bookmark;
         if (fence)
             headers["Producer-Fence"] = fence.value;
+        const retryAge = retryAges && (0, retry_age_js_1.noteSends)(retryAges);
+        if (retryAge)
+            headers["Oncelog-Retry-Age"] = retryAge;
         const closesConnection = this.#isMisdirected;
         if (closesConnection)
             headers["Connection"] = "close"; // a browser drops this header, and reconnects by itself

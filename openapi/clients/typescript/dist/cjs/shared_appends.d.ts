@@ -7,6 +7,13 @@ export interface KeyedAppend {
     key: Uint8Array;
     fence: FenceHeader | undefined;
 }
+/**
+ * With this preference, the server chooses the partition again, by the same hash but with the topic's current count. Programs that
+ * know different counts thus still send a key to one partition.
+ */
+export declare const routeByKey = "partition=by-key";
+/** Tells whether the client has chosen a record's partition by a hash, and not the program. */
+export declare const isRoutedByKey: (record: Outgoing) => boolean;
 /** What has become of an append that has joined. Without an `ack`, its caller sends it alone, and then calls `leave`. */
 export interface Turn {
     ack?: Ack;
@@ -22,4 +29,4 @@ export declare class SharedAppends {
     /** Returns undefined if the append cannot share. */
     join(append: KeyedAppend): Promise<Turn> | undefined;
 }
-export declare const ackOf: ({ partition, baseOffset, duplicate }: Schemas["AppendResponse"]) => Ack;
+export declare function ackOf({ partition, baseOffset, duplicate, uncompared }: Schemas["AppendResponse"]): Ack;

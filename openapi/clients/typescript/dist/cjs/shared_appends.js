@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.ackOf = exports.SharedAppends = void 0;
+exports.SharedAppends = exports.isRoutedByKey = exports.routeByKey = void 0;
+exports.ackOf = ackOf;
 // Lets concurrent appends share a request to POST /appends. What that request does not store, each caller sends again alone.
 //
 // There is one slot. The appends that a program makes together take it together, and an append that is alone goes on its partition's
@@ -22,6 +23,14 @@ const maxRequestSize = 128 << 10;
  */
 const maxAloneDuringDiscovery = 16;
 const maxDiscoveryMs = 1_000;
+/**
+ * With this preference, the server chooses the partition again, by the same hash but with the topic's current count. Programs that
+ * know different counts thus still send a key to one partition.
+ */
+exports.routeByKey = "partition=by-key";
+/** Tells whether the client has chosen a record's partition by a hash, and not the program. */
+const isRoutedByKey = (record) => record.partition === undefined;
+exports.isRoutedByKey = isRoutedByKey;
 /** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
 const runtimeCanShare = () => process_js_1.isProcess && !(0, edge_js_1.isEdgeFunction)();
 /**
@@ -78,7 +87,10 @@ class SharedAppends {
                 this.#timer = setTimeout(() => this.#start(), delayMs);
                 return;
             }
-            this.#takeSlot(this.#take(canShare ? maxItems : 1));
+            // The preference `routeByKey` applies to a whole request. Splitting only here keeps requests large if both kinds alternate.
+            const taken = this.#take(canShare ? maxItems : 1);
+            this.#takeSlot(taken.filter(({ append }) => (0, exports.isRoutedByKey)(append.record)));
+            this.#takeSlot(taken.filter(({ append }) => !(0, exports.isRoutedByKey)(append.record)));
         }
     }
     /** Returns when the next append may go alone, while the route cannot be used. */
@@ -99,6 +111,8 @@ class SharedAppends {
         return this.#waiting.splice(0, end < 0 ? Infinity : end);
     }
     #takeSlot(members) {
+        if (members.length === 0)
+            return;
         const slot = { freeAt: performance.now() + maxHoldMs };
         this.#slot = slot;
         this.#inFlight++;
@@ -121,7 +135,8 @@ class SharedAppends {
     /** Makes one attempt, and returns what it means for each append. It never rejects. */
     async #post(appends) {
         const body = `{"appends":[${appends.map(encodeItem).join()}]}`;
-        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer: "partial-acks", fence: appends[0]?.fence, body };
+        const prefer = appends.every(({ record }) => (0, exports.isRoutedByKey)(record)) ? `partial-acks, ${exports.routeByKey}` : "partial-acks";
+        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer, fence: appends[0]?.fence, body };
         const result = await this.#server.attempt("POST", "/appends", request);
         if ("error" in result) {
             // The server's refusal of some items, such as a reused key, is no reason to stop sharing.
@@ -147,16 +162,17 @@ function encodeItem({ record, partition, key }) {
 }
 /**
  * Returns the acknowledgement of each append, unless they do not all fit. Only their order says whose they are. The partition does
- * not, because a duplicate names that of its original.
+ * not, because the server may have chosen another, and a duplicate names that of its original.
  */
 function matchAcks(appends, responses) {
     if (!Array.isArray(responses) || responses.length !== appends.length)
         return undefined;
     const fits = ({ record }, i) => responses[i]?.topic === record.topic;
-    return appends.every(fits) ? responses.map(exports.ackOf) : undefined;
+    return appends.every(fits) ? responses.map(ackOf) : undefined;
 }
-const ackOf = ({ partition, baseOffset, duplicate }) => ({ partition, offset: baseOffset, duplicate });
-exports.ackOf = ackOf;
+function ackOf({ partition, baseOffset, duplicate, uncompared }) {
+    return { partition, offset: baseOffset, duplicate, uncompared: Boolean(uncompared) };
+}
 /** Returns each append's share of a failed request. The server lists the items that it has refused or stored. */
 function turnsAfterFailure(appends, { error, retryAfterMs }) {
     if (!(error instanceof errors_js_1.OncelogError))

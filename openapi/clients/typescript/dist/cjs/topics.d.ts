@@ -35,4 +35,6 @@ export declare class Topics {
      * Makes the next call of `get` ask the server again, if a write's error shows that the topic or a cached partition is missing.
      */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;
+    /** Makes the next call of `get` ask the server again, because that has chosen another partition for a new record. */
+    noteRerouted(topic: string): void;
 }

@@ -109,6 +109,12 @@ class Topics {
         if (lacksKnownPartition || (0, errors_js_1.hasCode)(error, "unknown-topic"))
             entry.isOutdated = true;
     }
+    /** Makes the next call of `get` ask the server again, because that has chosen another partition for a new record. */
+    noteRerouted(topic) {
+        const entry = this.#cache.get(topic);
+        if (entry)
+            entry.isOutdated = true;
+    }
     /**
      * Updates the partition count in the background. The old count stays in use meanwhile, so no record waits for this or fails
      * with it.

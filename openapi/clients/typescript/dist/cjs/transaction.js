@@ -63,8 +63,13 @@ class Writer {
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
         const fence = await this.#fence.header(record.topic);
         const turn = inKafka ? undefined : await this.#shared.join({ record, partition: chosen, key, fence });
+        const noteRouting = (ack) => {
+            if (ack.partition !== chosen && !ack.duplicate)
+                this.#topics.noteRerouted(record.topic);
+            return ack;
+        };
         if (turn?.ack)
-            return turn.ack;
+            return noteRouting(turn.ack);
         try {
             const url = (0, server_js_1.path)("topics", record.topic, "partitions", chosen, "batches");
             // Only a gateway needs the id pool, because Kafka keeps each idempotency key in memory for days. A server with its own disk
@@ -80,9 +85,10 @@ class Writer {
                 fence,
                 body: `{"records":[${record.json}]}`,
                 idempotencyKey: (0, headers_js_1.headerValue)(key),
+                prefer: (0, shared_appends_js_1.isRoutedByKey)(record) ? shared_appends_js_1.routeByKey : undefined,
                 mayBeStored: turn?.mayBeStored,
             };
-            return (0, shared_appends_js_1.ackOf)(await this.#server.call("POST", url, request, turn?.firstAttempt));
+            return noteRouting((0, shared_appends_js_1.ackOf)(await this.#server.call("POST", url, request, turn?.firstAttempt)));
         }
         catch (error) {
             this.#topics.noteFailedWrite(record.topic, chosen, error);
@@ -151,9 +157,9 @@ class Writer {
         });
         // The response has one entry for each batch. Turn those into one acknowledgement for each record, in the caller's order.
         const acks = [];
-        for (const [b, { partition, baseOffset }] of stored.entries()) {
+        for (const [b, { partition, baseOffset, uncompared }] of stored.entries()) {
             for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
-                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate };
+                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate, uncompared: Boolean(uncompared) };
             }
         }
         return acks;

@@ -13,6 +13,7 @@
 // JSON field that a valid response must have.
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { path, pause, retryDelayMs } from "../server.js";
+import { RetryAge } from "../transport/retry_age.js";
 import { gather } from "./gather.js";
 import { countKeptRecords, reportLoss } from "./losses.js";
 import { collisionCodes, initialPosition, newIdCodes } from "./producer_id.js";
@@ -123,7 +124,8 @@ export class PartitionSender {
         const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
-        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
+        const retryAges = baseSeq === 0 ? [new RetryAge()] : [];
+        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
         const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
         const isPipelined = ahead.length > 0;
         const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
@@ -196,9 +198,10 @@ export class PartitionSender {
         this.position = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: ack.lastOffset };
         this.#acknowledge(oldest, ack);
     }
-    #acknowledge({ records }, { baseOffset, duplicate }) {
+    #acknowledge({ records }, { baseOffset, duplicate, uncompared }) {
         records.forEach((pending, i) => {
-            this.#context.buffer.resolve(pending, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+            const offset = baseOffset === null ? null : baseOffset + i;
+            this.#context.buffer.resolve(pending, { partition: this.partition, offset, duplicate, uncompared: Boolean(uncompared) });
         });
     }
     /** Fails the records of a batch. If this is the error that has stopped a named producer, it also reports the stop. */

@@ -76,7 +76,7 @@ export class RecordSkipper {
         const mustCompare = this.#checked && partition.seen === partition.stored;
         if (mustCompare && partition.checksum !== partition.bookmark?.checksum)
             return this.#stop(changedInput(this.#describe(partition)));
-        return { partition: number, offset: null, duplicate: true };
+        return { partition: number, offset: null, duplicate: true, uncompared: false };
     }
     /** Refuses this record and all later ones. */
     #stop(error) {

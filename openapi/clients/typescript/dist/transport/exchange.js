@@ -36,7 +36,7 @@ export async function exchange(send, url, init, { extraMs, signal }) {
     }
 }
 /** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
-const usesBrowserFetch = () => !isProcess && "origin" in globalThis && "location" in globalThis;
+export const usesBrowserFetch = () => !isProcess && "origin" in globalThis && "location" in globalThis;
 let cacheOptionSupport;
 /**
  * Finds out what the runtime does with the option `cache`. Cloudflare Workers with an older compatibility date refuse any request

@@ -14,7 +14,7 @@ import { type Attempt, blamesARecord, type Request, type Schemas, type Server } 
 import { AppendsRoute } from "./combiner_route.js";
 import { gather, handlePendingEvents } from "./gather.js";
 
-export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate" | "uncompared">;
 
 /** A batch that has its sequence numbers. */
 export interface NumberedBatch {
@@ -104,7 +104,8 @@ export class Combiner {
   }
 
   async #sendCombined(items: CombinedBatch[], body: string): Promise<void> {
-    const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
+    const retryAges = items.flatMap(({ batch }) => batch.request.retryAges ?? []);
+    const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body, retryAges };
     const result = await this.#server.attempt<{ appends: unknown }>("POST", "/appends", request);
 
     const acks = "answer" in result ? result.answer.appends : undefined;

@@ -10,6 +10,7 @@
 // append to its partition has succeeded in that time, the pool can get no more ids, or the call's deadline is near.
 import { hasAnyCode, hasCode, isRefusal, OncelogError } from "../errors.js";
 import type { Attempt, FenceHeader, Schemas, Server } from "../server.js";
+import { RetryAge } from "../transport/retry_age.js";
 import { newIdCodes, type ProducerIds, RestoreDetector } from "./producer_id.js";
 
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
@@ -93,8 +94,9 @@ export class IdPool {
     if (!reserved) return undefined;
 
     const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
+    const request = { member: "baseOffset", deadline, upload: true, fence, body, retryAges: [new RetryAge()] };
     try {
-      const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
+      const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, request);
       this.#noteSuccess(url);
       return ack;
     } catch (error) {

@@ -14,6 +14,7 @@
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { type Attempt, path, pause, type Request, retryDelayMs, type Schemas, type Server } from "../server.js";
 import type { TopicMetadata, Topics } from "../topics.js";
+import { RetryAge } from "../transport/retry_age.js";
 import type { PendingRecord, SendBuffer } from "./buffer.js";
 import type { BatchAck, Combiner } from "./combiner.js";
 import { gather } from "./gather.js";
@@ -160,7 +161,8 @@ export class PartitionSender {
     const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
     const json = records.map(({ record }) => record.json).join();
     const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
-    const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
+    const retryAges = baseSeq === 0 ? [new RetryAge()] : [];
+    const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
     const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
 
     const isPipelined = ahead.length > 0;
@@ -233,9 +235,10 @@ export class PartitionSender {
     this.#acknowledge(oldest, ack);
   }
 
-  #acknowledge({ records }: InflightBatch, { baseOffset, duplicate }: BatchAck): void {
+  #acknowledge({ records }: InflightBatch, { baseOffset, duplicate, uncompared }: BatchAck): void {
     records.forEach((pending, i) => {
-      this.#context.buffer.resolve(pending, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+      const offset = baseOffset === null ? null : baseOffset + i;
+      this.#context.buffer.resolve(pending, { partition: this.partition, offset, duplicate, uncompared: Boolean(uncompared) });
     });
   }
 

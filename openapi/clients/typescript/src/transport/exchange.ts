@@ -44,7 +44,7 @@ export async function exchange(
 }
 
 /** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
-const usesBrowserFetch = (): boolean => !isProcess && "origin" in globalThis && "location" in globalThis;
+export const usesBrowserFetch = (): boolean => !isProcess && "origin" in globalThis && "location" in globalThis;
 
 let cacheOptionSupport: ReturnType<typeof probeCacheOption> | undefined;
 

@@ -1,5 +1,5 @@
 import { type Attempt, type Request, type Schemas, type Server } from "../server.js";
-export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate">;
+export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffset" | "duplicate" | "uncompared">;
 /** A batch that has its sequence numbers. */
 export interface NumberedBatch {
     topic: string;

@@ -82,7 +82,8 @@ class Combiner {
         }
     }
     async #sendCombined(items, body) {
-        const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body };
+        const retryAges = items.flatMap(({ batch }) => batch.request.retryAges ?? []);
+        const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body, retryAges };
         const result = await this.#server.attempt("POST", "/appends", request);
         const acks = "answer" in result ? result.answer.appends : undefined;
         if (acknowledgeAll(acks, items)) {

@@ -12,6 +12,7 @@ exports.IdPool = void 0;
 // id, the pool grows by one id at a time. A call that has waited for a second falls back to a random key in three cases: no
 // append to its partition has succeeded in that time, the pool can get no more ids, or the call's deadline is near.
 const errors_js_1 = require("../errors.js");
+const retry_age_js_1 = require("../transport/retry_age.js");
 const producer_id_js_1 = require("./producer_id.js");
 /** The pool grows to this size whenever calls wait, and beyond it only if they wait long although appends succeed. */
 const usualMaxIds = 8;
@@ -66,8 +67,9 @@ class IdPool {
         if (!reserved)
             return undefined;
         const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
+        const request = { member: "baseOffset", deadline, upload: true, fence, body, retryAges: [new retry_age_js_1.RetryAge()] };
         try {
-            const ack = await this.#server.call("POST", url, { member: "baseOffset", deadline, upload: true, fence, body });
+            const ack = await this.#server.call("POST", url, request);
             this.#noteSuccess(url);
             return ack;
         }

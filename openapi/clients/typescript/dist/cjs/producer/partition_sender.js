@@ -16,6 +16,7 @@ exports.PartitionSender = void 0;
 // JSON field that a valid response must have.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
+const retry_age_js_1 = require("../transport/retry_age.js");
 const gather_js_1 = require("./gather.js");
 const losses_js_1 = require("./losses.js");
 const producer_id_js_1 = require("./producer_id.js");
@@ -126,7 +127,8 @@ class PartitionSender {
         const baseSeq = ahead.reduce((seq, earlier) => seq + earlier.records.length, this.#nextSeq);
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
-        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark };
+        const retryAges = baseSeq === 0 ? [new retry_age_js_1.RetryAge()] : [];
+        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
         const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
         const isPipelined = ahead.length > 0;
         const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
@@ -199,9 +201,10 @@ class PartitionSender {
         this.position = { nextSeq: this.#nextSeq + oldest.records.length, lastOffset: ack.lastOffset };
         this.#acknowledge(oldest, ack);
     }
-    #acknowledge({ records }, { baseOffset, duplicate }) {
+    #acknowledge({ records }, { baseOffset, duplicate, uncompared }) {
         records.forEach((pending, i) => {
-            this.#context.buffer.resolve(pending, { partition: this.partition, offset: baseOffset === null ? null : baseOffset + i, duplicate });
+            const offset = baseOffset === null ? null : baseOffset + i;
+            this.#context.buffer.resolve(pending, { partition: this.partition, offset, duplicate, uncompared: Boolean(uncompared) });
         });
     }
     /** Fails the records of a batch. If this is the error that has stopped a named producer, it also reports the stop. */

@@ -14,6 +14,8 @@ export declare function exchange(send: typeof fetch, url: string, init: Init, { 
     answer: Response;
     text: string;
 }>;
+/** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
+export declare const usesBrowserFetch: () => boolean;
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export declare const isFromNextJs: (error: unknown) => boolean;
 /**

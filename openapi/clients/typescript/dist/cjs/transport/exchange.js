@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.isFromNextJs = exports.silenceMs = void 0;
+exports.isFromNextJs = exports.usesBrowserFetch = exports.silenceMs = void 0;
 exports.exchange = exchange;
 exports.unanswered = unanswered;
 // Makes one HTTP request with the fetch of any runtime, and classifies its failure.
@@ -42,6 +42,7 @@ async function exchange(send, url, init, { extraMs, signal }) {
 }
 /** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
 const usesBrowserFetch = () => !process_js_1.isProcess && "origin" in globalThis && "location" in globalThis;
+exports.usesBrowserFetch = usesBrowserFetch;
 let cacheOptionSupport;
 /**
  * Finds out what the runtime does with the option `cache`. Cloudflare Workers with an older compatibility date refuse any request
@@ -64,7 +65,7 @@ function probeCacheOption() {
  * A browser caches only GETs. For any other request, the option would just make Chromium repeat the CORS preflight.
  */
 function noCache({ method, headers }) {
-    if (method !== "GET" && usesBrowserFetch())
+    if (method !== "GET" && (0, exports.usesBrowserFetch)())
         return {};
     cacheOptionSupport ??= probeCacheOption();
     if (cacheOptionSupport === "changes-url")
