@@ -249,9 +249,26 @@ func TestWorkerGoesOnWithAServerThatRefusesOffers(t *testing.T) {
 					time.Sleep(10 * time.Second)
 
 					rs.wantHandled(r, partitions)
+					if _, failures := r.counts(); failures != 2*partitions {
+						v.t.Errorf("got %d failures, want two for each record, because its delays must continue", failures)
+					}
 					v.wantCommitted(1)
 				})
 			})
 		}
 	}
+}
+
+func TestOfferStaysOpenWhileItsLeaseIsRenewed(t *testing.T) {
+	forEachKindOfReplica(t, 1, func(_ *testing.T, v *virtualServer, rs replicas) {
+		rs.options.Lease, rs.options.RetryDelay = 3*time.Second, time.Minute
+		v.send(0, "a")
+		rs.start(broken, 0)
+		time.Sleep(10 * time.Second)
+
+		good := rs.start(healthy, 0)
+		time.Sleep(time.Second)
+
+		rs.wantHandled(good, 1)
+	})
 }
