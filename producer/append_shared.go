@@ -224,8 +224,9 @@ func setAcks(appends []*keyedAppend, acks []openapi.AppendResponse) {
 
 // setResultsFromError gives each append what the error of their request means for it.
 func setResultsFromError(appends []*keyedAppend, e *Error) {
-	if classify(e) == batchTooLarge {
-		e.Outcome = openapi.NotApplied // even if the 413 came from a proxy
+	// A proxy's 413 is about the whole request. The server's may be about one item, while the others are stored.
+	if classify(e) == batchTooLarge && !e.FromServer {
+		e.Outcome = openapi.NotApplied
 	}
 
 	var unrefused []*keyedAppend

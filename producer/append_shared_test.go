@@ -173,6 +173,20 @@ func TestRefusedAppendFailsAloneAndSharingGoesOn(t *testing.T) {
 	})
 }
 
+func TestOversizedAppendMakesNoOtherAppendADuplicate(t *testing.T) {
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.sharingProducer()
+		w.limitBatches(1000)
+
+		calls := p.start("lone", "x", strings.Repeat("large", 400), "y")
+
+		calls[2].wantError(t, producer.CodeTooLarge, openapi.NotApplied)
+		if p.wantStored([]*appendCall{calls[0], calls[1], calls[3]}); calls[1].ack.Duplicate || calls[3].ack.Duplicate {
+			t.Errorf("got %+v and %+v, want two new records", calls[1].ack, calls[3].ack)
+		}
+	})
+}
+
 func TestFailedSharedRequestIsRetriedAlone(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault       fault

@@ -58,10 +58,13 @@ func (t *topicMetadata) updatePartitionCount(d *openapi.Topic, missing bool) {
 // the cached metadata includes it, the topic's next record waits for new metadata. That also applies if the server has
 // refused to create a missing topic, because the count that it would have given the topic then means nothing.
 func (p *Producer) dropMetadataIfPartitionMissing(at topicPartition, err error) {
-	if !errors.Is(err, CodeUnknownTopic) && !errors.Is(err, CodeUnknownPartition) {
-		return
+	if errors.Is(err, CodeUnknownTopic) || errors.Is(err, CodeUnknownPartition) {
+		p.dropMetadataThatIncludes(at)
 	}
+}
 
+// dropMetadataThatIncludes makes the topic's next record wait for new metadata, if the cached one has this partition.
+func (p *Producer) dropMetadataThatIncludes(at topicPartition) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := p.topics[at.topic]

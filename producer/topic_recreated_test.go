@@ -90,6 +90,14 @@ var waysToWrite = map[string]func(*testing.T, *producer.Producer, producer.Recor
 	},
 }
 
+// errorWithAStaleCount returns what one of waysToWrite gets if its key's partition is gone.
+func errorWithAStaleCount(way string) error {
+	if way == "Append" {
+		return nil // the server routes it
+	}
+	return producer.CodeUnknownPartition
+}
+
 func TestWritesOutliveATopicWithMorePartitions(t *testing.T) {
 	t.Parallel()
 	for name, write := range waysToWrite {
@@ -103,8 +111,8 @@ func TestWritesOutliveATopicWithMorePartitions(t *testing.T) {
 				noError(t, write(t, p, r))
 
 				w.recreateTopic(2)
-				if err := write(t, p, r); !errors.Is(err, producer.CodeUnknownPartition) {
-					t.Errorf("the first %s, gateway %t: got %v, want unknown-partition", name, isGateway, err)
+				if err, want := write(t, p, r), errorWithAStaleCount(name); !errors.Is(err, want) {
+					t.Errorf("the first %s, gateway %t: got %v, want %v", name, isGateway, err, want)
 				}
 				if err := write(t, p, r); err != nil {
 					t.Errorf("the second %s, gateway %t: got %v, want no error", name, isGateway, err)
@@ -217,8 +225,8 @@ func TestWritesOutliveARollbackToFewerPartitions(t *testing.T) {
 			grown := must[openapi.Topic](t)(p.Client().Topic(t.Context(), "t"))
 			w.replaceStore()
 			w.reportTopicID(grown.ID)
-			if err := write(t, p, r); !errors.Is(err, producer.CodeUnknownPartition) {
-				t.Errorf("the first %s: got %v, want unknown-partition", name, err)
+			if err, want := write(t, p, r), errorWithAStaleCount(name); !errors.Is(err, want) {
+				t.Errorf("the first %s: got %v, want %v", name, err, want)
 			}
 			if err := write(t, p, r); err != nil {
 				t.Errorf("the second %s: got %v, want no error", name, err)
