@@ -129,3 +129,65 @@ func TestEachThroughKills(t *testing.T) {
 		t.Errorf("the topic has %d records, want each of %d once and in order", len(got), len(want))
 	}
 }
+
+// A line whose key belongs to another record is named, and does not keep the later lines from being stored.
+func TestProduceGoesOnAfterRefusedLines(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+
+	const lines = 300
+	orders := func(count int, isCorrected func(id int) bool) string {
+		var text strings.Builder
+		for id := range count {
+			fmt.Fprintf(&text, `{"id":%d,"customer":%d,"corrected":%t}`+"\n", id, id%7, isCorrected(id))
+		}
+		return text.String()
+	}
+	original := orders(lines, func(int) bool { return false })
+	twoCorrected := "\n" + orders(lines+1, func(id int) bool { return id == 5 || id == 250 })
+	allCorrected := orders(lines, func(int) bool { return true })
+
+	for topic, flags := range map[string]string{
+		"serial": "--batch-bytes 1KiB", "parallel": "--batch-bytes 1KiB --key-from body:/customer", "any": "--missing-key store",
+	} {
+		g.createTopic(topic, 4, openapi.TopicConfig{})
+		produce := func(input, more string, code int, words ...string) (output string) {
+			t.Helper()
+			args := strings.Fields("produce --idempotency-key-from each:/id " + topic + " " + flags + " " + more)
+			got, _, output := g.runWithInput(input, args...)
+			if got != code || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(output, w) }) {
+				t.Errorf("%s: got exit code %d with %q, want %d with %q", topic, got, output, code, words)
+			}
+			return output
+		}
+
+		produce(original, "", exitOK)
+		produce(twoCorrected, "", exitFailure,
+			"line 7 has the idempotency key", "line 252 has", "1 record stored", "298 duplicates", "2 lines are not stored")
+		produce(twoCorrected, "--unchecked", exitOK, "0 records stored", "301 duplicates")
+
+		output := produce(allCorrected, "", exitFailure, "more are refused", "300 lines are not stored")
+		if named := strings.Count(output, "has the idempotency key"); named != 100 {
+			t.Errorf("%s: %d lines are named, want 100", topic, named)
+		}
+		if got := g.oncelog("consume", topic); strings.Count(got, "\n") != lines+1 || strings.Contains(got, "true") {
+			t.Errorf("%s has %s, want the original lines and one more", topic, testkit.Brief(got))
+		}
+	}
+}
+
+func TestProduceCountsLinesThatCannotBeCompared(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	const input = "1\n2\n3\n"
+	produce := []string{"produce", "t", "--idempotency-key-from", "each:"}
+	g.mustRunWithInput(input, produce...)
+	g.oncelog("topic", "trim", "t", "--partition", "0", "--before", "2")
+
+	const want = "2 duplicates were left out without a comparison"
+	if code, _, output := g.runWithInput(input, produce...); code != exitOK || !strings.Contains(output, want) {
+		t.Errorf("got exit code %d with %q, want 0 with %q", code, output, want)
+	}
+}
