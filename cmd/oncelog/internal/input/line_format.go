@@ -28,7 +28,7 @@ func initialLineFormat(o Options) lineFormat {
 	switch {
 	case o.Format == Text:
 		return textLines
-	case o.Format == Mixed, o.Format == Values:
+	case o.Format == Mixed, o.Format == Values, o.Format == CSV:
 		return mixedLines
 	case o.IdempotencyKeyAt != nil: // the server refuses what is not JSON, unless the user has asked for any line
 		return mixedLines

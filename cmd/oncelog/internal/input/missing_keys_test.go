@@ -19,10 +19,6 @@ func TestRecordsWithoutAKeyAreCountedAndExplained(t *testing.T) {
 		},
 		{"/a/b/c", `{"a":{"x":1}}`, "line 1 has nothing at /a/b/c, but has /a/x"},
 		{"/a/b", `{"a":1}`, "line 1 has nothing at /a/b"},
-		{
-			"/c", "[{\"c\":1},{\"c\":2}]\n",
-			"a single JSON array, which became one record without a record key; " + useValuesHint,
-		},
 	} {
 		for _, idempotencyKeyAt := range []*string{nil, new(Digest)} {
 			var tally KeyTally

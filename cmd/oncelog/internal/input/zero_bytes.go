@@ -53,9 +53,10 @@ func (rd *Reader) handleZeroRun(line []byte) []byte {
 
 func (rd *Reader) canStoreWithZeros(line []byte) bool {
 	o := &rd.opts
-	needsJSON := o.Format == WholeRecords || !o.AnyLine && (o.RecordKeyAt != nil || o.IdempotencyKeyAt != nil)
+	seeksKey := o.RecordKeyAt != nil || o.IdempotencyKeyAt != nil
+	isParsed := o.Format == WholeRecords || o.Format == CSV || seeksKey && !o.AnyLine
 	key, _, hasKey := bytes.Cut(line, []byte(o.KeySeparator)) // an empty separator gives an empty key
-	return !needsJSON && hasKey && len(key) <= store.MaxKeyBytes && len(line) <= o.MaxBytes
+	return !isParsed && hasKey && len(key) <= store.MaxKeyBytes && len(line) <= o.MaxBytes
 }
 
 // A binaryFileGuard fails with [textfile.ErrNotText] if the first read that has more than zeros is from a binary file.
