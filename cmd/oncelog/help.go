@@ -67,9 +67,12 @@ var examples = map[string][]string{
 	"forward":        {"oncelog forward payments localhost:3000/events"},
 	"story":          {"oncelog story payments evt_1"},
 	"consumers seek": {"oncelog consumers seek payments shop --to 2026-01-02T03:04:05Z"},
-	"token create":   {"oncelog token create --name shop --scope produce --topic-prefix shop."},
-	"backup":         {"oncelog backup monday.db"},
-	"restore":        {"oncelog restore monday.db ./restored-data"},
+	"token create": {
+		"oncelog token create --name shop --scope produce --topic-prefix shop.",
+		"oncelog token create --name billing --scope consume:payments,produce:invoices",
+	},
+	"backup":  {"oncelog backup monday.db"},
+	"restore": {"oncelog restore monday.db ./restored-data"},
 }
 
 // manualPageForCommand returns the page of the manual that explains a command, or "".

@@ -8,13 +8,9 @@ import (
 // CoveredPrefixes returns the prefixes of the topics for which [Caller.Covers] is true. They are sorted, and no topic
 // matches more than one. A caller that covers all topics has only the empty prefix.
 func (c *Caller) CoveredPrefixes() []string {
-	var all []string
-	coversAll := c.anyGrant(func(_ *Caller, prefixes topicPrefixes) bool {
-		all = append(all, prefixes...)
-		return len(prefixes) == 0
-	})
-	if coversAll {
-		return []string{""}
+	all := make([]string, len(c.permissions))
+	for i, p := range c.permissions {
+		all[i] = p.prefix
 	}
 
 	slices.Sort(all)

@@ -44,8 +44,7 @@ func (g *Grant) keepRecordKeyRules(grants []Grant, now time.Time) error {
 }
 
 func (g *Grant) letsJWTsProduce() bool {
-	scopes, _ := ParseScopes(g.Scopes) // they have been validated
-	return g.JWT != nil && scopes&Produce != 0
+	return g.JWT != nil && g.permissions().scopes().includesOneOf(Produce)
 }
 
 // turnsSubjectsIntoService reports whether g has a name, and lets all subjects of strict, a grant of the same issuer,
@@ -56,8 +55,8 @@ func (g *Grant) turnsSubjectsIntoService(strict *Grant) bool {
 		return false
 	}
 
-	return slices.ContainsFunc(g.prefixesOrAll(), func(a string) bool {
-		return slices.ContainsFunc(strict.prefixesOrAll(), func(b string) bool { return jwt.MayShareTopics(a, b) })
+	return slices.ContainsFunc(g.producePrefixes(), func(a string) bool {
+		return slices.ContainsFunc(strict.producePrefixes(), func(b string) bool { return jwt.MayShareTopics(a, b) })
 	})
 }
 
@@ -67,19 +66,12 @@ func (g *Grant) acceptsAllSubjectsOf(other *Grant) bool {
 	return g.JWT.Audience == other.JWT.Audience && !slices.ContainsFunc(g.JWT.Require, isFurtherCondition)
 }
 
+// coversAllTopicsOf reports whether g allows appends wherever other does.
 func (g *Grant) coversAllTopicsOf(other *Grant) bool {
-	for _, prefix := range other.prefixesOrAll() {
-		if !slices.ContainsFunc(g.prefixesOrAll(), func(own string) bool { return strings.HasPrefix(prefix, own) }) {
+	for _, prefix := range other.producePrefixes() {
+		if !slices.ContainsFunc(g.producePrefixes(), func(own string) bool { return strings.HasPrefix(prefix, own) }) {
 			return false
 		}
 	}
 	return true
-}
-
-// prefixesOrAll returns a grant's topic prefixes, or the empty prefix if it applies to all topics.
-func (g *Grant) prefixesOrAll() []string {
-	if len(g.TopicPrefixes) == 0 {
-		return []string{""}
-	}
-	return g.TopicPrefixes
 }

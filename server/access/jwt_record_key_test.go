@@ -271,3 +271,26 @@ func TestBadRecordKeys(t *testing.T) {
 	wantError(withRecordKey("{sub}", shopGrant("consume")), "scope produce")
 	wantError(withRecordKey("{sub}", withName("service", shopGrant("produce"))), "without --name")
 }
+
+func TestRecordKeyAppliesOnlyWhereItsGrantAllowsAppends(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	strict := withRecordKey("user:{sub}", shopGrant(""))
+	strict.Scopes = []string{"consume:news.", "produce:inbox."}
+	strict.JWT.Require = []string{"sub=anna"}
+	e.allowJWTs(strict)
+	e.allowJWTs(shopGrant("produce"))
+
+	for _, subject := range []string{"anna", "ben"} {
+		caller := e.authenticate(bearer(shopToken(subject)))
+		wantKeys(t, caller, "inbox.a", "user:"+subject)
+		wantKeys(t, caller, "news.a", sampleKeys)
+	}
+
+	if _, err := e.file.AllowJWTs(withName("reporter", shopGrant("produce:news.")), e.now()); err != nil {
+		t.Errorf("a service for other topics was refused: %v", err)
+	}
+	if _, err := e.file.AllowJWTs(withName("forger", shopGrant("produce:inbox.")), e.now()); err == nil {
+		t.Error("a grant turned the subjects into a service, want an error")
+	}
+}

@@ -1,0 +1,32 @@
+package endtoend
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestWorkerCannotWriteToItsOwnInput(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	for _, topic := range []string{"payments", "invoices", "other"} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+	}
+	tokenFile := writeTempFile(t, g.createToken("--scope", "consume:payments,produce:invoices"))
+
+	for command, want := range map[string]int{
+		"consume payments": exitOK, "produce payments": exitFailure,
+		"produce invoices": exitOK, "consume invoices": exitFailure,
+		"consume other": exitFailure, "produce other": exitFailure,
+	} {
+		code, _, output := g.runWithInput("1\n", append(strings.Fields(command), "--token-file", tokenFile)...)
+		if code != want || strings.Contains(output, "forbidden") != (want == exitFailure) {
+			t.Errorf("%s: got exit code %d with %q, want %d", command, code, output, want)
+		}
+	}
+
+	if got := g.runOnDataDir("token", "list"); !strings.Contains(got, "consume:payments,produce:invoices") {
+		t.Errorf("the list is %q, want each scope with its prefix", got)
+	}
+}
