@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -59,7 +60,7 @@ func TestSystemdRecipesNeverServeTheOldStore(t *testing.T) {
 		name, unit, data string
 		wantRestored     bool
 	}{
-		{"no mount", "", "private/oncelog", true},
+		{"no mount", "", "oncelog", true},
 		{"the guide's mount", unit, "disk/oncelog", true},
 		{"a mount without LazyUnmount", strings.Replace(unit, "LazyUnmount=yes\n", "", 1), "disk/oncelog", false},
 	} {
@@ -71,7 +72,7 @@ func TestSystemdRecipesNeverServeTheOldStore(t *testing.T) {
 				w.writeFile("monday.db", backup)
 				w.writeFile("secrets/access.json", "{}")
 				if c.unit != "" {
-					w.writeFile("units/var-lib-private-oncelog.mount", strings.ReplaceAll(c.unit, "/mnt/", ""))
+					w.writeFile("units/var-lib-oncelog.mount", strings.ReplaceAll(c.unit, "/mnt/", ""))
 				}
 
 				out := w.runRecipe(systemctlWithABusyMount + deployRecipe(t, command))
@@ -83,6 +84,20 @@ func TestSystemdRecipesNeverServeTheOldStore(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// With DynamicUser, /var/lib/oncelog would be a link, and a copy of it would have no data.
+func TestSystemdUnitHasTheUserThatTheGuideCreates(t *testing.T) {
+	t.Parallel()
+	unit := deployFile(t, "oncelog.service")
+	user, created := captures(`^User=(.*)`, unit), captures(`^u (\S+)`, deployFile(t, "oncelog.sysusers"))
+
+	if len(user) != 1 || !slices.Equal(user, created) || len(captures(`^(DynamicUser)=`, unit)) > 0 {
+		t.Errorf("the unit has the user %q, and %q is created; want one fixed user", user, created)
+	}
+	if recipe := deployRecipe(t, "enable --now oncelog"); !strings.Contains(recipe, "deploy/oncelog.sysusers") {
+		t.Errorf("the installation does not create the user:\n%s", recipe)
 	}
 }
 
