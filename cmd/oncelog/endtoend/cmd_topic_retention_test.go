@@ -14,8 +14,8 @@ func TestRetentionOfZeroIsRefused(t *testing.T) {
 	g.createTopic("t", 1, openapi.TopicConfig{})
 
 	for _, flag := range []string{"--retention", "--retention-bytes"} {
-		g.wantOutputContains(exitUsage, "topic update t "+flag+" 0", flag+" unlimited")
-		g.wantOutputContains(exitUsage, "topic create new "+flag+" 0", "topic trim")
+		g.wantOutputContains(exitFailure, "topic update t "+flag+" 0", "-1 for no limit")
+		g.wantOutputContains(exitFailure, "topic create new "+flag+" 0", "topic trim")
 	}
 
 	for _, zero := range []openapi.TopicConfig{{RetentionMs: new(int64(0))}, {RetentionBytes: new(int64(0))}} {
