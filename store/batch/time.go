@@ -13,6 +13,10 @@ var (
 	ErrNoZone   = errors.New("has no time zone; add Z for UTC, or an offset such as +01:00")
 )
 
+// IsInSeconds reports whether a number that should count Unix milliseconds has ten digits, like every time from 2001
+// to 2286 in seconds. As milliseconds, it would be a time in early 1970.
+func IsInSeconds(timestamp int64) bool { return timestamp >= 1e9 && timestamp < 1e10 }
+
 // ParseTime parses a time as in RFC 3339, or as databases print it: with a space instead of the T, and with a
 // zone such as +01, +0100 or UTC, which may follow a space. The seconds may be missing, because Java omits them on
 // the full minute. A time without a zone is ambiguous, and refused.
