@@ -3,7 +3,6 @@ package endtoend
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -35,9 +34,8 @@ func runRefused(g *serverProcess, input, advice string, args ...string) {
 	g.tb.Helper()
 	c := g.startCommand(args...)
 	fmt.Fprint(c.in, input)
-	if output := c.wait(exitFailure); !strings.Contains(output, advice) {
-		g.tb.Fatalf("%s printed %q, want %q", args[0], output, advice)
-	}
+	c.awaitStderr(advice)
+	c.wait(exitFailure)
 }
 
 func TestKafkaForgottenConsumerAndImportGoOnOnlyAfterTheirAdvice(t *testing.T) {
@@ -52,7 +50,7 @@ func TestKafkaForgottenConsumerAndImportGoOnOnlyAfterTheirAdvice(t *testing.T) {
 	}
 
 	importLines("one\n")
-	g.oncelog("consume", name, "--consumer", name)
+	g.oncelog("consumers", "seek", name, name, "--to", "latest")
 	k.forgetName(g, name)
 	k.forgetGroup(name)
 
@@ -64,9 +62,9 @@ func TestKafkaForgottenConsumerAndImportGoOnOnlyAfterTheirAdvice(t *testing.T) {
 	g.oncelog("producers", "delete", name)
 	importLines("two\n")
 
-	if got := g.oncelog("consume", name, "--consumer", name); got != "two\n" {
-		t.Errorf("the consumer got %q, want only the new line", got)
-	}
+	worker := g.startCommand("consume", name, "--consumer", name)
+	worker.wantLine("two")
+	worker.interrupt(exitOK)
 }
 
 func TestKafkaRelayWithAForgottenNameGoesOnFromItsConsumer(t *testing.T) {

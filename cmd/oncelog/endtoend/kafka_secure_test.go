@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -66,8 +67,20 @@ func (k *secureCluster) passwordFlags(user, password string, more ...string) []s
 	return k.portFlags("sasl", append(more, "--kafka-user", user, "--kafka-password-file", file)...)
 }
 
-// addUser gives this test's user a password for one mechanism, and returns the flags of its login.
+// addUser is like addUserWithoutRights, but grants what a gateway needs to start.
 func (k *secureCluster) addUser(mechanism kadm.ScramMechanism) []string {
+	k.t.Helper()
+	k.grantSettingsTopic(k.name)
+	return k.addUserWithoutRights(mechanism)
+}
+
+func (k *secureCluster) grantSettingsTopic(user string) {
+	k.t.Helper()
+	k.grant(user, literalACLs().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
+}
+
+// addUserWithoutRights gives this test's user a password for one mechanism, and returns the flags of its login.
+func (k *secureCluster) addUserWithoutRights(mechanism kadm.ScramMechanism) []string {
 	k.t.Helper()
 	done, err := k.admin.AlterUserSCRAMs(k.t.Context(), nil, []kadm.UpsertSCRAM{{
 		User: k.name, Mechanism: mechanism, Iterations: 4096, Password: "secret",
@@ -176,12 +189,13 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	t.Parallel()
 	k := testSecureCluster(t)
 	k.tool("", "AclCommand", "--bootstrap-server", k.addresses, "--add", "--allow-principal", "User:"+k.name,
-		"--producer", "--consumer", "--topic", k.name, "--group", k.name, "--resource-pattern-type", "prefixed")
+		"--producer", "--consumer", "--topic", k.name, "--topic", "__oncelog-settings", "--group", k.name,
+		"--resource-pattern-type", "prefixed")
 	topic := k.addTopic(k.name, nil)
 	stamped := k.addTopic(k.name+"-stamped", map[string]*string{"message.timestamp.type": new("LogAppendTime")})
 	roomy := k.addTopic(k.name+"-roomy", map[string]*string{"max.message.bytes": new("4000000")})
 
-	g := newServerProcess(t, k.addUser(kadm.ScramSha512)...)
+	g := newServerProcess(t, k.addUserWithoutRights(kadm.ScramSha512)...)
 
 	// This gateway may not read a topic's size limit, so the broker checks it, after compression.
 	incompressible := make([]byte, 3<<19)
@@ -216,10 +230,6 @@ func TestSecureKafkaUsualRights(t *testing.T) {
 	if log := g.logs.tail(10_000); strings.Count(log, "assumed to be Kafka's defaults") != 1 ||
 		strings.Contains(log, "can cause lost") {
 		t.Errorf("want exactly one warning about assumed settings and none about lost records, got:\n%s", log)
-	}
-
-	if log := g.logs.tail(10_000); strings.Count(log, "counts idempotency keys alone") != 1 {
-		t.Errorf("want exactly one warning that the counts of keys are not shared, got:\n%s", log)
 	}
 }
 
@@ -266,9 +276,12 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 
 	c := kafkaCall{"POST " + topic + "/records 1", "a", 200, `"duplicate":false`}
 	onTopic(c, "Describe", kadm.OpDescribe)
-	needs(kafkaCall{request: "POST /producers"}, "Write on any topic", literalACLs().Topics(k.name+"-later"), kadm.OpWrite)
+	k.grant(k.name, literalACLs().Topics(k.name+"-later"), kadm.OpWrite)
 	onTopic(c, "Write", kadm.OpWrite)
-	g.checkKafkaCalls(c, kafkaCall{c.request, c.key, 200, `"duplicate":true`}) // although it cannot be compared
+	g.checkKafkaCalls(c,
+		kafkaCall{c.request, c.key, 200, `"duplicate":true`},
+		kafkaCall{c.request + "0", c.key, 200, `"uncompared":1`},
+	)
 
 	c = kafkaCall{"GET " + topic + "/records", "", 200, `"value":1`}
 	onTopic(c, "Read", kadm.OpRead)
@@ -299,8 +312,6 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 
 	c = kafkaCall{"PATCH " + topic + ` {"retentionMs":-1,"partitions":2}`, "", 200, `"partitions":2`}
 	onTopic(c, "DescribeConfigs", kadm.OpDescribeConfigs)
-	k.grant(k.name, literalACLs().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpCreate) // the topic has keys
-	needs(c, `Write on topic "__oncelog-settings"`, literalACLs().Topics("__oncelog-settings"), kadm.OpWrite)
 	onTopic(c, "AlterConfigs", kadm.OpAlterConfigs)
 	onTopic(c, "Alter", kadm.OpAlter)
 	g.checkKafkaCalls(c)
@@ -323,24 +334,56 @@ func TestSecureKafkaNamesMissingRights(t *testing.T) {
 	})
 }
 
-// A gateway needs rights for the topic of settings only when it is given a source.
-func TestSecureKafkaRightsForSources(t *testing.T) {
-	t.Parallel()
-	k := testSecureCluster(t)
-	login := k.addUser(kadm.ScramSha512)
-	g := k.startGatewayAsUser(k.name, append(login, "--secret-key-file", k.saveFile("key", strings.Repeat("k", 32))))
-	put := "PUT /topics/" + k.name + `/source {"preset":"github","secrets":["a long enough secret"]}`
-	g.checkKafkaCalls(
-		kafkaCall{"GET /hooks/" + k.name, "", 404, "unknown-source"},
-		kafkaCall{put, "", 403, `lacks the right Describe on topic "__oncelog-settings"`},
-	)
+// failToServe runs a gateway that must exit by itself, and returns its output.
+func failToServe(t *testing.T, flags ...string) string {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
+	defer cancel()
 
-	k.grant(k.name, literalACLs().Topics("__oncelog-settings"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate)
+	out, err := exec.CommandContext(ctx, "oncelog",
+		append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
+	if err == nil || ctx.Err() != nil {
+		t.Fatalf("serve = %v, want a prompt failure; output:\n%s", err, out)
+	}
+	return string(out)
+}
+
+// This test is not parallel, so that no other gateway has created the topic of settings.
+func TestSecureKafkaGatewayNeedsTheSettingsTopicUnlessItOnlyReads(t *testing.T) {
+	k := testSecureCluster(t)
+	_, _ = k.admin.DeleteTopic(t.Context(), "__oncelog-settings") // if there is one
+	login := k.addUserWithoutRights(kadm.ScramSha512)
+	topic := k.addTopic(k.name, nil)
+	k.grant(k.name, literalACLs().Topics(k.name), kadm.OpRead, kadm.OpWrite)
+
+	reader := newServerProcess(t, append(login, "--kafka-read-only")...)
+	reader.checkKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 403, "--kafka-read-only"})
+
+	var refusal string
+	for _, missing := range []kadm.ACLOperation{kadm.OpRead, kadm.OpWrite, kadm.OpCreate} {
+		refusal = failToServe(t, login...)
+		if want := "lacks the right " + missing.String(); !strings.Contains(strings.ToUpper(refusal), strings.ToUpper(want)) {
+			t.Fatalf("serve printed %q, want %q", refusal, want)
+		}
+		if missing != kadm.OpCreate {
+			k.grant(k.name, literalACLs().Topics("__oncelog-settings"), missing)
+		}
+	}
+
+	// Run the printed command as an admin, at the port that allows everything.
+	arguments := regexp.MustCompile(`kafka-acls.sh --bootstrap-server \S+ (.*--topic __oncelog-settings)`).FindStringSubmatch(refusal)
+	k.tool("", "AclCommand", append(strings.Fields(arguments[1]), "--bootstrap-server", k.addresses)...)
+	k.addTopic(k.name+"-granted", nil)
+
+	g := newServerProcess(t, append(login, "--secret-key-file", k.saveFile("key", strings.Repeat("k", 32)))...)
 	g.checkKafkaCalls(
-		kafkaCall{put, "", 201, `"secretCount":1`},
+		kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`},
+		kafkaCall{"PUT " + topic + `/source {"preset":"github","secrets":["a long enough secret"]}`, "", 201, `"secretCount":1`},
 		kafkaCall{"GET /hooks/" + k.name, "", 200, ""},
 		kafkaCall{"GET /topics/__oncelog-settings/records", "", 404, "unknown-topic"},
 	)
+	reader.checkKafkaCalls(kafkaCall{"GET " + topic + "/records", "", 200, `"value":1`})
+	g.checkKafkaCalls(kafkaCall{"DELETE " + topic + "/source", "", 204, ""})
 }
 
 // startGatewayAsUser starts a gateway with the flags, and checks that it can append with the rights of user.
@@ -348,6 +391,7 @@ func (k *secureCluster) startGatewayAsUser(user string, flags []string) *serverP
 	k.t.Helper()
 	topic := k.addTopic(k.name, nil)
 	k.grant(user, literalACLs().Topics(k.name), kadm.OpWrite)
+	k.grantSettingsTopic(user)
 	g := newServerProcess(k.t, flags...)
 	g.checkKafkaCalls(kafkaCall{"POST " + topic + "/records 1", "a", 200, `"offset":0`})
 	return g
@@ -389,13 +433,9 @@ func TestSecureKafkaRejectedLogins(t *testing.T) {
 			"--kafka", k.addresses, "--kafka-user", "plain", "--kafka-password-file", k.saveFile("password", "secret"),
 		},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
-		out, err := exec.CommandContext(ctx, "oncelog",
-			append([]string{"serve", "--data", t.TempDir(), "--listen", "127.0.0.1:0"}, flags...)...).CombinedOutput()
-		if err == nil || ctx.Err() != nil || !strings.Contains(string(out), want) {
-			t.Errorf("serve = %v, want a prompt failure with %q; output:\n%s", err, want, out)
+		if out := failToServe(t, flags...); !strings.Contains(out, want) {
+			t.Errorf("serve printed %q, want %q", out, want)
 		}
-		cancel()
 	}
 }
 
