@@ -26,8 +26,6 @@ const maxDiscoveryMs = 1_000;
 export const routeByKey = "partition=by-key";
 /** Tells whether the client has chosen a record's partition by a hash, and not the program. */
 export const isRoutedByKey = (record) => record.partition === undefined;
-/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
-const runtimeCanShare = () => isProcess && !isEdgeFunction();
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
  * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
@@ -39,7 +37,8 @@ function isShareableKey(key) {
 export class SharedAppends {
     #server;
     #route;
-    #mayShare;
+    /** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+    #runtimeCanShare = isProcess && !isEdgeFunction();
     #waiting = [];
     #inFlight = 0;
     /** Each request has its own object, so that a late one cannot free the slot for its successor. */
@@ -48,14 +47,13 @@ export class SharedAppends {
     #discoveryEndsAt;
     constructor(server) {
         this.#server = server;
-        this.#mayShare = runtimeCanShare() && !server.dependsOnCaller;
         const isIdle = () => this.#inFlight === 0 && this.#waiting.length === 0;
         this.#route = new AppendsRoute(server, isIdle, () => this.#start());
     }
     /** Returns undefined if the append cannot share. */
     join(append) {
         const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
-        if (!this.#mayShare || !isFit || this.#isRuledOut())
+        if (!this.#runtimeCanShare || !isFit || this.#isRuledOut())
             return undefined;
         const started = new Promise((resolve) => {
             if (this.#waiting.push({ append, resolve }) === 1)
@@ -65,7 +63,7 @@ export class SharedAppends {
         return started.then((turn) => ("members" in turn ? this.#sendGroup(turn) : turn));
     }
     #isRuledOut() {
-        return this.#server.takesKeyedItems === false || this.#route.isPaused;
+        return this.#server.takesKeyedItems === false || this.#route.isPaused || this.#server.dependsOnCaller;
     }
     #startSoon() {
         void gather(() => this.#waiting.length, Infinity).then(() => this.#start());
@@ -76,7 +74,7 @@ export class SharedAppends {
         while (this.#waiting.length > 0) {
             // The route is probed only if appends overlap, so a lone caller never pays for that.
             const overlaps = this.#inFlight + this.#waiting.length > 1;
-            const canShare = overlaps && this.#server.takesKeyedItems === true && this.#route.checkUsable();
+            const canShare = overlaps && this.#server.takesKeyedItems === true && !this.#isRuledOut() && this.#route.checkUsable();
             const delayMs = (canShare ? this.#slot.freeAt : this.#aloneAllowedAt()) - performance.now();
             if (delayMs > 0) {
                 this.#timer = setTimeout(() => this.#start(), delayMs);

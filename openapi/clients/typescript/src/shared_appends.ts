@@ -62,9 +62,6 @@ interface Group {
   leave(): void;
 }
 
-/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
-const runtimeCanShare = (): boolean => isProcess && !isEdgeFunction();
-
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
  * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
@@ -77,7 +74,8 @@ function isShareableKey(key: Uint8Array): boolean {
 export class SharedAppends {
   readonly #server: Server;
   readonly #route: AppendsRoute;
-  readonly #mayShare: boolean;
+  /** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+  readonly #runtimeCanShare = isProcess && !isEdgeFunction();
   readonly #waiting: Waiting[] = [];
   #inFlight = 0;
   /** Each request has its own object, so that a late one cannot free the slot for its successor. */
@@ -87,7 +85,6 @@ export class SharedAppends {
 
   constructor(server: Server) {
     this.#server = server;
-    this.#mayShare = runtimeCanShare() && !server.dependsOnCaller;
     const isIdle = () => this.#inFlight === 0 && this.#waiting.length === 0;
     this.#route = new AppendsRoute(server, isIdle, () => this.#start());
   }
@@ -95,7 +92,7 @@ export class SharedAppends {
   /** Returns undefined if the append cannot share. */
   join(append: KeyedAppend): Promise<Turn> | undefined {
     const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
-    if (!this.#mayShare || !isFit || this.#isRuledOut()) return undefined;
+    if (!this.#runtimeCanShare || !isFit || this.#isRuledOut()) return undefined;
 
     const started = new Promise<Turn | Group>((resolve) => {
       if (this.#waiting.push({ append, resolve }) === 1) this.#startSoon();
@@ -105,7 +102,7 @@ export class SharedAppends {
   }
 
   #isRuledOut(): boolean {
-    return this.#server.takesKeyedItems === false || this.#route.isPaused;
+    return this.#server.takesKeyedItems === false || this.#route.isPaused || this.#server.dependsOnCaller;
   }
 
   #startSoon(): void {
@@ -118,7 +115,7 @@ export class SharedAppends {
     while (this.#waiting.length > 0) {
       // The route is probed only if appends overlap, so a lone caller never pays for that.
       const overlaps = this.#inFlight + this.#waiting.length > 1;
-      const canShare = overlaps && this.#server.takesKeyedItems === true && this.#route.checkUsable();
+      const canShare = overlaps && this.#server.takesKeyedItems === true && !this.#isRuledOut() && this.#route.checkUsable();
 
       const delayMs = (canShare ? this.#slot.freeAt : this.#aloneAllowedAt()) - performance.now();
       if (delayMs > 0) {

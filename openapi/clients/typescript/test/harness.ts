@@ -83,8 +83,7 @@ export async function startProxy(
     try {
       const { method = "", url: path = "" } = request;
       const [headers, body] = [new Headers(request.headers as Record<string, string>), await text(request)];
-      headers.set("Accept-Encoding", "identity");
-      const send = () => realFetch(target + path, { method, headers, body: body || null });
+      const send = () => realFetch(target + path, { method, headers: { ...Object.fromEntries(headers), "accept-encoding": "identity" }, body: body || null });
 
       const answer = await respond({ path, headers, body }, send);
       const content = await answer.text();

@@ -267,6 +267,17 @@ test("a fixed token shares, and a token function gives each append the token of 
   assert.equal((await all(admin.readTopic("tokens"))).length, 40);
 });
 
+test("a replaced global fetch gets each append from its own caller", async (t) => {
+  const { line, append } = await sharingClient(t, "replaced-fetch");
+  const [caller, original] = [new AsyncLocalStorage<string>(), fetch];
+  globalThis.fetch = (url, init) => original(url, { ...init, headers: { ...init?.headers, Authorization: `Basic ${caller.getStore()}` } });
+  t.after(() => Object.assign(globalThis, { fetch: original }));
+
+  await Promise.all(upTo(40).map((n) => caller.run(`${n}`, append, `${n}`)));
+
+  assert.deepEqual(new Map(line.alone), new Map(upTo(40).map((n) => [`${n}`, `Basic ${n}`])));
+});
+
 test("an edge function that imitates a process does not share", async (t) => {
   const line = await watchRequests(t);
   const name = await topic("edge");

@@ -84,7 +84,7 @@ export declare class Server {
     get offersAppends(): boolean;
     /** Tells whether that route takes idempotency keys, as the last acknowledgement of such a key has said. */
     get takesKeyedItems(): boolean | undefined;
-    /** A program's fetch or token function may depend on who is calling, so each append then needs its own request. */
+    /** A program's fetch, even a global one, or its token function may depend on who is calling. Each append then needs its own request. */
     get dependsOnCaller(): boolean;
     /** Sends a request once. */
     attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>>;

@@ -7,10 +7,12 @@ const errors_js_1 = require("./errors.js");
 const json_js_1 = require("./json.js");
 const options_js_1 = require("./options.js");
 const abort_js_1 = require("./runtime/abort.js");
+const global_fetch_js_1 = require("./runtime/global_fetch.js");
 const pagehide_js_1 = require("./runtime/pagehide.js");
 const slips_js_1 = require("./slips.js");
 const connect_js_1 = require("./transport/connect.js");
 const deadline_js_1 = require("./transport/deadline.js");
+const dispatch_js_1 = require("./transport/dispatch.js");
 const exchange_js_1 = require("./transport/exchange.js");
 const http1_js_1 = require("./transport/http1.js");
 const retry_age_js_1 = require("./transport/retry_age.js");
@@ -96,9 +98,9 @@ class Server {
     get takesKeyedItems() {
         return this.#takesKeyedItems;
     }
-    /** A program's fetch or token function may depend on who is calling, so each append then needs its own request. */
+    /** A program's fetch, even a global one, or its token function may depend on who is calling. Each append then needs its own request. */
     get dependsOnCaller() {
-        return Boolean(this.#options.fetch || this.#tokens);
+        return Boolean(this.#options.fetch || this.#tokens) || (0, global_fetch_js_1.kindOfGlobalFetch)() === "replaced";
     }
     /** Sends a request once. */
     attempt(method, path, request) {
@@ -175,7 +177,7 @@ class Server {
                 this.#retrying--;
         }
     }
-    async #fetch(method, path, { body, idempotencyKey, prefer, bookmark, fence, retryAges, signal, waitMs = 0 }) {
+    async #fetch(method, path, { body, idempotencyKey, prefer, bookmark, fence, retryAges, signal, upload, waitMs = 0 }) {
         const send = this.#options.fetch ?? globalThis.fetch;
         if (typeof send !== "function")
             throw new TypeError("there is no function fetch here; pass one as the client's option fetch");
@@ -197,9 +199,12 @@ class Server {
         if (closesConnection)
             headers["Connection"] = "close"; // a browser drops this header, and reconnects by itself
         const extraMs = waitMs + (body?.length ?? 0) / 20; // a large body may go at 20 kB/s
-        const init = { method, headers, ...(this.#options.fetch ? {} : (0, http1_js_1.http1Options)(this.#url)) };
+        const init = body === undefined ? { method, headers } : { method, headers, body };
+        const dispatcher = upload && !this.#options.fetch ? (0, dispatch_js_1.dispatcherBehindFetch)() : undefined;
         try {
-            const result = await (0, exchange_js_1.exchange)(send, this.#url + path, body === undefined ? init : { ...init, body }, { extraMs, signal });
+            const result = dispatcher
+                ? await (0, dispatch_js_1.dispatch)(dispatcher, this.#url + path, init, { extraMs, signal })
+                : await (0, exchange_js_1.exchange)(send, this.#url + path, { ...init, ...(this.#options.fetch ? {} : (0, http1_js_1.http1Options)(this.#url)) }, { extraMs, signal });
             if (result.answer.status === 421)
                 this.#isMisdirected = true;
             else if (closesConnection)

@@ -31,8 +31,6 @@ exports.routeByKey = "partition=by-key";
 /** Tells whether the client has chosen a record's partition by a hash, and not the program. */
 const isRoutedByKey = (record) => record.partition === undefined;
 exports.isRoutedByKey = isRoutedByKey;
-/** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
-const runtimeCanShare = () => process_js_1.isProcess && !(0, edge_js_1.isEdgeFunction)();
 /**
  * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
  * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
@@ -44,7 +42,8 @@ function isShareableKey(key) {
 class SharedAppends {
     #server;
     #route;
-    #mayShare;
+    /** True where one caller's request may carry the appends of others. In a page, an append that waits would be lost if the user left. */
+    #runtimeCanShare = process_js_1.isProcess && !(0, edge_js_1.isEdgeFunction)();
     #waiting = [];
     #inFlight = 0;
     /** Each request has its own object, so that a late one cannot free the slot for its successor. */
@@ -53,14 +52,13 @@ class SharedAppends {
     #discoveryEndsAt;
     constructor(server) {
         this.#server = server;
-        this.#mayShare = runtimeCanShare() && !server.dependsOnCaller;
         const isIdle = () => this.#inFlight === 0 && this.#waiting.length === 0;
         this.#route = new combiner_route_js_1.AppendsRoute(server, isIdle, () => this.#start());
     }
     /** Returns undefined if the append cannot share. */
     join(append) {
         const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
-        if (!this.#mayShare || !isFit || this.#isRuledOut())
+        if (!this.#runtimeCanShare || !isFit || this.#isRuledOut())
             return undefined;
         const started = new Promise((resolve) => {
             if (this.#waiting.push({ append, resolve }) === 1)
@@ -70,7 +68,7 @@ class SharedAppends {
         return started.then((turn) => ("members" in turn ? this.#sendGroup(turn) : turn));
     }
     #isRuledOut() {
-        return this.#server.takesKeyedItems === false || this.#route.isPaused;
+        return this.#server.takesKeyedItems === false || this.#route.isPaused || this.#server.dependsOnCaller;
     }
     #startSoon() {
         void (0, gather_js_1.gather)(() => this.#waiting.length, Infinity).then(() => this.#start());
@@ -81,7 +79,7 @@ class SharedAppends {
         while (this.#waiting.length > 0) {
             // The route is probed only if appends overlap, so a lone caller never pays for that.
             const overlaps = this.#inFlight + this.#waiting.length > 1;
-            const canShare = overlaps && this.#server.takesKeyedItems === true && this.#route.checkUsable();
+            const canShare = overlaps && this.#server.takesKeyedItems === true && !this.#isRuledOut() && this.#route.checkUsable();
             const delayMs = (canShare ? this.#slot.freeAt : this.#aloneAllowedAt()) - performance.now();
             if (delayMs > 0) {
                 this.#timer = setTimeout(() => this.#start(), delayMs);

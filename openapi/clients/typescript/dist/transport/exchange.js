@@ -6,10 +6,7 @@ import { onAbort, reasonOf } from "../runtime/abort.js";
 import { isProcess } from "../runtime/process.js";
 /** A request times out if the server sends nothing for this long. */
 export const silenceMs = 30_000;
-/**
- * Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch
- * function. `extraMs` extends the timeout for the start of the response, for a long poll or a large upload.
- */
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch function. */
 export async function exchange(send, url, init, { extraMs, signal }) {
     const controller = new AbortController();
     const unlisten = onAbort(signal, () => controller.abort(reasonOf(signal)));

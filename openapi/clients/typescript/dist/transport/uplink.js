@@ -70,6 +70,8 @@ export class Uplink {
     }
     /** Calls `send` when the upload may start, or when the signal is aborted. */
     async carry(path, body, signal, send) {
+        if (3 * body.length <= this.#exemptBytes)
+            return send(); // UTF-8 needs up to 3 bytes for each character
         const bytes = new TextEncoder().encode(body).length;
         if (bytes <= this.#exemptBytes)
             return send();

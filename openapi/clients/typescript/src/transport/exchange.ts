@@ -8,18 +8,20 @@ import { isProcess } from "../runtime/process.js";
 /** A request times out if the server sends nothing for this long. */
 export const silenceMs = 30_000;
 
-type Init = RequestInit & { headers: Record<string, string> };
+export type Init = RequestInit & { headers: Record<string, string> };
 
-/**
- * Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch
- * function. `extraMs` extends the timeout for the start of the response, for a long poll or a large upload.
- */
-export async function exchange(
-  send: typeof fetch,
-  url: string,
-  init: Init,
-  { extraMs, signal }: { extraMs: number; signal: AbortSignal | undefined },
-): Promise<{ answer: Response; text: string }> {
+export interface ExchangeOptions {
+  /** Extends the timeout for the start of the response, for a long poll or a large upload. */
+  extraMs: number;
+  signal: AbortSignal | undefined;
+}
+
+/** The parts of a response that the client uses. */
+export type Answer = Pick<Response, "ok" | "status" | "type" | "url"> & { headers: Pick<Headers, "get"> };
+export type Exchanged = { answer: Answer; text: string };
+
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch function. */
+export async function exchange(send: typeof fetch, url: string, init: Init, { extraMs, signal }: ExchangeOptions): Promise<Exchanged> {
   const controller = new AbortController();
   const unlisten = onAbort(signal, () => controller.abort(reasonOf(signal)));
   const giveUp = () => controller.abort(new Error("no answer in time"));

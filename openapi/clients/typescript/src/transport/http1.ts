@@ -5,15 +5,18 @@
 // With HTTP/1.1, an abort closes the connection.
 
 /** The part of a dispatcher that fetch uses. Dispatchers belong to undici, the HTTP library of Node.js. */
-interface Dispatcher {
+export interface Dispatcher {
   dispatch(options: object, handler: object): boolean;
   readonly isMockActive?: boolean | undefined;
 }
 
 const host = globalThis as { process?: { versions?: { undici?: string } } } & Record<symbol, Dispatcher | undefined>;
 
-/** Returns undici's global dispatcher for one version of the dispatcher API. Version 2 came with undici 8. */
-const globalDispatcher = (version: number): Dispatcher | undefined => host[Symbol.for(`undici.globalDispatcher.${version}`)];
+/** The version of the dispatcher API that the fetch of Node.js uses. Version 2 came with undici 8. */
+export const dispatcherVersion = Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8 ? 2 : 1;
+
+/** Returns undici's global dispatcher for one version of the dispatcher API. */
+export const globalDispatcher = (version: number): Dispatcher | undefined => host[Symbol.for(`undici.globalDispatcher.${version}`)];
 
 /** Passes requests to the global dispatcher, so that the program's proxy, certificates and mocks still apply. */
 const dispatcher: Dispatcher = {
@@ -30,7 +33,7 @@ const dispatcher: Dispatcher = {
 
 /** Returns the options that keep the global fetch from using HTTP/2 for `url`. In other runtimes, there are none. */
 export function http1Options(url: string): { dispatcher?: Dispatcher } {
-  const mayUseHTTP2 = url.startsWith("https:") && Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8;
+  const mayUseHTTP2 = url.startsWith("https:") && dispatcherVersion === 2;
   // Node.js loads undici, which creates the global dispatcher, only when a class such as Request is first accessed.
   if (!mayUseHTTP2 || typeof Request === "undefined") return {};
   // A later version of the API might not work with this dispatcher at all.

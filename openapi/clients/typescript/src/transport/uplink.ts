@@ -80,6 +80,8 @@ export class Uplink {
 
   /** Calls `send` when the upload may start, or when the signal is aborted. */
   async carry<T>(path: string, body: string, signal: AbortSignal | undefined, send: () => Promise<T>): Promise<T> {
+    if (3 * body.length <= this.#exemptBytes) return send(); // UTF-8 needs up to 3 bytes for each character
+
     const bytes = new TextEncoder().encode(body).length;
     if (bytes <= this.#exemptBytes) return send();
     const [key, upload] = [`${path} ${bytes}`, { bytes, queuedAt: performance.now() }];

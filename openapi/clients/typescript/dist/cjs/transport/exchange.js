@@ -11,10 +11,7 @@ const abort_js_1 = require("../runtime/abort.js");
 const process_js_1 = require("../runtime/process.js");
 /** A request times out if the server sends nothing for this long. */
 exports.silenceMs = 30_000;
-/**
- * Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch
- * function. `extraMs` extends the timeout for the start of the response, for a long poll or a large upload.
- */
+/** Returns a response with its whole body. It throws if the body is cut off, as if there had been no response. `send` is the fetch function. */
 async function exchange(send, url, init, { extraMs, signal }) {
     const controller = new AbortController();
     const unlisten = (0, abort_js_1.onAbort)(signal, () => controller.abort((0, abort_js_1.reasonOf)(signal)));

@@ -5,29 +5,33 @@
 // stays in the pool. If that connection is dead, as after a NAT has dropped it, every retry would time out on it too.
 // With HTTP/1.1, an abort closes the connection.
 Object.defineProperty(exports, "__esModule", { value: true });
+exports.globalDispatcher = exports.dispatcherVersion = void 0;
 exports.http1Options = http1Options;
 const host = globalThis;
-/** Returns undici's global dispatcher for one version of the dispatcher API. Version 2 came with undici 8. */
+/** The version of the dispatcher API that the fetch of Node.js uses. Version 2 came with undici 8. */
+exports.dispatcherVersion = Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8 ? 2 : 1;
+/** Returns undici's global dispatcher for one version of the dispatcher API. */
 const globalDispatcher = (version) => host[Symbol.for(`undici.globalDispatcher.${version}`)];
+exports.globalDispatcher = globalDispatcher;
 /** Passes requests to the global dispatcher, so that the program's proxy, certificates and mocks still apply. */
 const dispatcher = {
     dispatch(options, handler) {
         // The program may have replaced the global fetch with that of an older undici, whose handlers have other methods.
-        const target = globalDispatcher("onRequestStart" in handler ? 2 : 1);
+        const target = (0, exports.globalDispatcher)("onRequestStart" in handler ? 2 : 1);
         if (!target)
             throw new TypeError("undici has no global dispatcher for this fetch; pass it as the client's option fetch");
         return target.dispatch({ ...options, allowH2: false }, handler);
     },
     get isMockActive() {
-        return globalDispatcher(2)?.isMockActive;
+        return (0, exports.globalDispatcher)(2)?.isMockActive;
     },
 };
 /** Returns the options that keep the global fetch from using HTTP/2 for `url`. In other runtimes, there are none. */
 function http1Options(url) {
-    const mayUseHTTP2 = url.startsWith("https:") && Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8;
+    const mayUseHTTP2 = url.startsWith("https:") && exports.dispatcherVersion === 2;
     // Node.js loads undici, which creates the global dispatcher, only when a class such as Request is first accessed.
     if (!mayUseHTTP2 || typeof Request === "undefined")
         return {};
     // A later version of the API might not work with this dispatcher at all.
-    return globalDispatcher(2) && !globalDispatcher(3) ? { dispatcher } : {};
+    return (0, exports.globalDispatcher)(2) && !(0, exports.globalDispatcher)(3) ? { dispatcher } : {};
 }

@@ -1,0 +1,120 @@
+// Makes a write on Node.js without fetch, whose streams and classes cost more than all the rest of an append.
+//
+// The request goes straight to the "dispatcher" behind the global fetch, which belongs to undici, the HTTP library of Node.js. It
+// thus has the same connections, proxy, certificates and tracing, and the client needs no import that a bundler would have to leave
+// out. Reads stay with fetch, which decompresses them.
+import { onAbort, reasonOf } from "../runtime/abort.js";
+import { kindOfGlobalFetch } from "../runtime/global_fetch.js";
+import { silenceMs } from "./exchange.js";
+import { dispatcherVersion, globalDispatcher } from "./http1.js";
+/** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
+export function dispatcherBehindFetch() {
+    if (kindOfGlobalFetch() !== "node" || globalDispatcher(dispatcherVersion + 1))
+        return undefined;
+    return globalDispatcher(dispatcherVersion); // the first call of fetch creates it
+}
+/** Like `exchange`, but with a dispatcher. */
+export function dispatch(dispatcher, url, { method, headers, body }, options) {
+    const pathAt = url.indexOf("/", url.indexOf("//") + 2);
+    const request = {
+        origin: url.slice(0, pathAt),
+        path: url.slice(pathAt),
+        method,
+        // Some firewalls refuse a request without the first two, which fetch sends too.
+        headers: { Accept: "*/*", "User-Agent": "node", "Accept-Encoding": "identity", ...headers },
+        body,
+        maxRedirections: 0,
+        allowH2: false, // see http1.ts
+    };
+    return new Promise((resolve, reject) => {
+        if (options.signal?.aborted)
+            throw reasonOf(options.signal);
+        const pending = new PendingResponse(url, options, resolve, reject);
+        try {
+            dispatcher.dispatch(request, dispatcherVersion === 1 ? handlerV1(pending) : handlerV2(pending));
+        }
+        catch (error) {
+            pending.onError(error);
+        }
+    });
+}
+/** Collects a response, and ends its request at a timeout or an abort. */
+class PendingResponse {
+    #url;
+    #resolve;
+    #reject;
+    #unlisten;
+    #chunks = [];
+    #answer;
+    #timer;
+    /** Ends the request. It is set once the request has a connection. */
+    #abortRequest;
+    #aborted;
+    constructor(url, { extraMs, signal }, resolve, reject) {
+        this.#url = url;
+        this.#resolve = resolve;
+        this.#reject = reject;
+        this.#restartTimeout(silenceMs + extraMs);
+        this.#unlisten = onAbort(signal, () => this.#abort(reasonOf(signal)));
+    }
+    onConnect(abortRequest) {
+        // A request that was given up while it waited for its connection must not be sent now.
+        if (this.#aborted)
+            abortRequest(this.#aborted.reason);
+        else
+            this.#abortRequest = abortRequest;
+    }
+    /** `header` takes a name in lower case. */
+    onHeaders(status, header) {
+        const headers = { get: (name) => header(name.toLowerCase()) ?? null };
+        this.#answer = { ok: status >= 200 && status < 300, status, type: "basic", url: this.#url, headers };
+    }
+    onData(chunk) {
+        this.#chunks.push(chunk);
+        this.#restartTimeout(silenceMs);
+    }
+    onEnd() {
+        this.#cleanUp();
+        this.#resolve({ answer: this.#answer, text: Buffer.concat(this.#chunks).toString() });
+    }
+    onError(cause) {
+        this.#cleanUp();
+        this.#reject(new TypeError("the request has failed", { cause })); // as fetch reports it
+    }
+    #restartTimeout(ms) {
+        clearTimeout(this.#timer);
+        this.#timer = setTimeout(() => this.#abort(new Error("no answer in time")), ms);
+    }
+    #abort(reason) {
+        this.#cleanUp();
+        this.#reject(reason);
+        this.#aborted = { reason };
+        this.#abortRequest?.(reason);
+    }
+    #cleanUp() {
+        clearTimeout(this.#timer);
+        this.#unlisten();
+    }
+}
+/** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
+function handlerV1(pending) {
+    return {
+        onConnect: (abort) => pending.onConnect(abort),
+        onHeaders(status, namesAndValues) {
+            const names = namesAndValues.map((text, i) => (i % 2 === 0 ? text.toString("latin1").toLowerCase() : undefined));
+            pending.onHeaders(status, (name) => (names.includes(name) ? namesAndValues[names.indexOf(name) + 1]?.toString("latin1") : undefined));
+        },
+        onData: (chunk) => pending.onData(chunk),
+        onComplete: () => pending.onEnd(),
+        onError: (error) => pending.onError(error),
+    };
+}
+function handlerV2(pending) {
+    return {
+        onRequestStart: (controller) => pending.onConnect((reason) => controller.abort(reason)),
+        onResponseStart: (_, status, headers) => pending.onHeaders(status, (name) => headers[name]?.toString()),
+        onResponseData: (_, chunk) => pending.onData(chunk),
+        onResponseEnd: () => pending.onEnd(),
+        onResponseError: (_, error) => pending.onError(error),
+    };
+}

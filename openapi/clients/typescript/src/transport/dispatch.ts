@@ -1,0 +1,135 @@
+// Makes a write on Node.js without fetch, whose streams and classes cost more than all the rest of an append.
+//
+// The request goes straight to the "dispatcher" behind the global fetch, which belongs to undici, the HTTP library of Node.js. It
+// thus has the same connections, proxy, certificates and tracing, and the client needs no import that a bundler would have to leave
+// out. Reads stay with fetch, which decompresses them.
+import { onAbort, reasonOf } from "../runtime/abort.js";
+import { kindOfGlobalFetch } from "../runtime/global_fetch.js";
+import { type Answer, type Exchanged, type ExchangeOptions, type Init, silenceMs } from "./exchange.js";
+import { type Dispatcher, dispatcherVersion, globalDispatcher } from "./http1.js";
+
+/** The part of a Buffer of Node.js that is used here. */
+type Bytes = { toString(encoding?: "latin1"): string };
+declare const Buffer: { concat(chunks: Bytes[]): Bytes };
+
+/** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
+export function dispatcherBehindFetch(): Dispatcher | undefined {
+  if (kindOfGlobalFetch() !== "node" || globalDispatcher(dispatcherVersion + 1)) return undefined;
+  return globalDispatcher(dispatcherVersion); // the first call of fetch creates it
+}
+
+/** Like `exchange`, but with a dispatcher. */
+export function dispatch(dispatcher: Dispatcher, url: string, { method, headers, body }: Init, options: ExchangeOptions): Promise<Exchanged> {
+  const pathAt = url.indexOf("/", url.indexOf("//") + 2);
+  const request = {
+    origin: url.slice(0, pathAt),
+    path: url.slice(pathAt),
+    method,
+    // Some firewalls refuse a request without the first two, which fetch sends too.
+    headers: { Accept: "*/*", "User-Agent": "node", "Accept-Encoding": "identity", ...headers },
+    body,
+    maxRedirections: 0,
+    allowH2: false, // see http1.ts
+  };
+
+  return new Promise((resolve, reject) => {
+    if (options.signal?.aborted) throw reasonOf(options.signal);
+
+    const pending = new PendingResponse(url, options, resolve, reject);
+    try {
+      dispatcher.dispatch(request, dispatcherVersion === 1 ? handlerV1(pending) : handlerV2(pending));
+    } catch (error) {
+      pending.onError(error);
+    }
+  });
+}
+
+/** Collects a response, and ends its request at a timeout or an abort. */
+class PendingResponse {
+  readonly #url: string;
+  readonly #resolve: (result: Exchanged) => void;
+  readonly #reject: (error: unknown) => void;
+  readonly #unlisten: () => void;
+  readonly #chunks: Bytes[] = [];
+  #answer: Answer | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  /** Ends the request. It is set once the request has a connection. */
+  #abortRequest: ((reason: unknown) => void) | undefined;
+  #aborted: { reason: unknown } | undefined;
+
+  constructor(url: string, { extraMs, signal }: ExchangeOptions, resolve: (result: Exchanged) => void, reject: (error: unknown) => void) {
+    this.#url = url;
+    this.#resolve = resolve;
+    this.#reject = reject;
+    this.#restartTimeout(silenceMs + extraMs);
+    this.#unlisten = onAbort(signal, () => this.#abort(reasonOf(signal)));
+  }
+
+  onConnect(abortRequest: (reason: unknown) => void): void {
+    // A request that was given up while it waited for its connection must not be sent now.
+    if (this.#aborted) abortRequest(this.#aborted.reason);
+    else this.#abortRequest = abortRequest;
+  }
+
+  /** `header` takes a name in lower case. */
+  onHeaders(status: number, header: (name: string) => string | undefined): void {
+    const headers = { get: (name: string) => header(name.toLowerCase()) ?? null };
+    this.#answer = { ok: status >= 200 && status < 300, status, type: "basic", url: this.#url, headers };
+  }
+
+  onData(chunk: Bytes): void {
+    this.#chunks.push(chunk);
+    this.#restartTimeout(silenceMs);
+  }
+
+  onEnd(): void {
+    this.#cleanUp();
+    this.#resolve({ answer: this.#answer as Answer, text: Buffer.concat(this.#chunks).toString() });
+  }
+
+  onError(cause: unknown): void {
+    this.#cleanUp();
+    this.#reject(new TypeError("the request has failed", { cause })); // as fetch reports it
+  }
+
+  #restartTimeout(ms: number): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#abort(new Error("no answer in time")), ms);
+  }
+
+  #abort(reason: unknown): void {
+    this.#cleanUp();
+    this.#reject(reason);
+    this.#aborted = { reason };
+    this.#abortRequest?.(reason);
+  }
+
+  #cleanUp(): void {
+    clearTimeout(this.#timer);
+    this.#unlisten();
+  }
+}
+
+/** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
+function handlerV1(pending: PendingResponse): object {
+  return {
+    onConnect: (abort: (reason: unknown) => void) => pending.onConnect(abort),
+    onHeaders(status: number, namesAndValues: Bytes[]): void {
+      const names = namesAndValues.map((text, i) => (i % 2 === 0 ? text.toString("latin1").toLowerCase() : undefined));
+      pending.onHeaders(status, (name) => (names.includes(name) ? namesAndValues[names.indexOf(name) + 1]?.toString("latin1") : undefined));
+    },
+    onData: (chunk: Bytes) => pending.onData(chunk),
+    onComplete: () => pending.onEnd(),
+    onError: (error: unknown) => pending.onError(error),
+  };
+}
+
+function handlerV2(pending: PendingResponse): object {
+  return {
+    onRequestStart: (controller: { abort(reason: unknown): void }) => pending.onConnect((reason) => controller.abort(reason)),
+    onResponseStart: (_: unknown, status: number, headers: Record<string, string | string[]>) => pending.onHeaders(status, (name) => headers[name]?.toString()),
+    onResponseData: (_: unknown, chunk: Bytes) => pending.onData(chunk),
+    onResponseEnd: () => pending.onEnd(),
+    onResponseError: (_: unknown, error: unknown) => pending.onError(error),
+  };
+}
