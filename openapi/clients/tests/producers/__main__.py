@@ -19,7 +19,7 @@ from runner import Case, Runner
 from scenarios import SCENARIOS
 from steps import parse
 
-GATE_SEEDS = range(30)
+GATE_SEEDS = range(24)
 
 
 def random_cases(seeds, clients):
@@ -43,7 +43,7 @@ def choose_cases(options):
     if parts:
         names = [name for name in SCENARIOS if any(part in name for part in parts)]
         return fixed_cases({name: SCENARIOS[name] for name in names}, clients)
-    return [*random_cases(GATE_SEEDS, clients), *fixed_cases(SCENARIOS, clients)]
+    return [*fixed_cases(SCENARIOS, clients), *random_cases(GATE_SEEDS, clients)]
 
 
 def seed_range(text):

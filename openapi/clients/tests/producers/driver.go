@@ -9,8 +9,9 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"net/http"
 	"os"
-	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -33,7 +34,36 @@ type record struct {
 	Call              int
 	Topic, Key, Value string
 	Partition         *int
+	IdempotencyKey    string `json:"idempotency_key"`
 	Pause, Cancel     float64
+	Create            []struct{ URL, Body string }
+}
+
+// prepare does what must precede the record's call.
+func (r record) prepare(ctx context.Context) {
+	time.Sleep(seconds(r.Pause))
+	for _, topic := range r.Create {
+		if err := createTopic(ctx, topic.URL, topic.Body); err != nil {
+			panic(err)
+		}
+	}
+}
+
+func createTopic(ctx context.Context, url, body string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPut, url, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+
+	response, err := http.DefaultTransport.RoundTrip(request)
+	if err != nil {
+		return err
+	}
+	if response.StatusCode >= http.StatusMultipleChoices {
+		return errors.New("the topic was not created: " + response.Status)
+	}
+	return response.Body.Close()
 }
 
 func (r record) toProducerRecord() producer.Record {
@@ -94,6 +124,16 @@ func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Se
 
 type driver struct {
 	producer *producer.Producer
+
+	// Send takes other paths than SendFunc, so a write that ends with a flush or a close uses it instead.
+	usesFutures bool
+	mu          sync.Mutex
+	unread      []sentRecord
+}
+
+type sentRecord struct {
+	record
+	future producer.Future
 }
 
 func (d *driver) open(c command) (err error) {
@@ -111,6 +151,9 @@ func (d *driver) open(c command) (err error) {
 
 func (d *driver) write(ctx context.Context, c command) error {
 	methods := map[string]func(context.Context, []record){"send": d.send, "append": d.append, "transaction": d.transact}
+	d.usesFutures = c.Then != "wait"
+	defer d.reportFutures(ctx)
+
 	var senders sync.WaitGroup
 	for _, records := range c.Senders {
 		senders.Go(func() { methods[c.Method](ctx, records) })
@@ -133,20 +176,39 @@ func (d *driver) write(ctx context.Context, c command) error {
 
 func (d *driver) send(ctx context.Context, records []record) {
 	for _, r := range records {
-		time.Sleep(seconds(r.Pause))
-		d.producer.SendFunc(ctx, r.toProducerRecord(), r.report)
+		r.prepare(ctx)
+		if !d.usesFutures {
+			d.producer.SendFunc(ctx, r.toProducerRecord(), r.report)
+			continue
+		}
+
+		future := d.producer.Send(ctx, r.toProducerRecord())
+		d.mu.Lock()
+		d.unread = append(d.unread, sentRecord{r, future})
+		d.mu.Unlock()
 	}
+}
+
+// reportFutures does not wait, so a record that has no result after a flush or a close gets an error.
+func (d *driver) reportFutures(ctx context.Context) {
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+
+	for _, sent := range d.unread {
+		sent.report(sent.future.Wait(ended))
+	}
+	d.unread = nil
 }
 
 func (d *driver) append(ctx context.Context, records []record) {
 	for _, r := range records {
-		time.Sleep(seconds(r.Pause))
+		r.prepare(ctx)
 		callCtx, cancel := context.WithCancel(ctx)
 		if r.Cancel > 0 {
 			time.AfterFunc(seconds(r.Cancel), cancel)
 		}
 
-		r.report(d.producer.Append(callCtx, r.toProducerRecord(), "call "+strconv.Itoa(r.Call)))
+		r.report(d.producer.Append(callCtx, r.toProducerRecord(), r.IdempotencyKey))
 		cancel()
 	}
 }

@@ -21,9 +21,16 @@ function report({ call }, result) {
 
 const routing = ({ key, partition }) => ({ key: key ?? undefined, partition: partition ?? undefined });
 
+async function createTopic({ url, body }) {
+  const response = await fetch(url, { method: "PUT", body, headers: { "Content-Type": "application/json" } });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+}
+
 async function* paced(records) {
   for (const record of records) {
     if (record.pause) await sleep(1000 * record.pause);
+    for (const request of record.create) await createTopic(request);
     yield record;
   }
 }
@@ -35,7 +42,7 @@ const methods = {
 
   async append(records) {
     for await (const record of paced(records)) {
-      const options = { ...routing(record), idempotencyKey: `call ${record.call}` };
+      const options = { ...routing(record), idempotencyKey: record.idempotency_key };
       await report(record, client.append(record.topic, record.value, options));
     }
   },

@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 import time
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -14,6 +15,7 @@ from oncelog import AsyncClient, Client, Error
 from oncelog._blame import ClientClosed
 
 _output = threading.Lock()
+_direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 CLOSED = Error("closed", "the client is closed", "not-applied")
 CANCELLED = Error("canceled", "the task was cancelled", "unknown")
@@ -48,6 +50,12 @@ def report_future(record, future):
 
 def arguments(record):
     return {name: record[name] for name in ("topic", "value", "key", "partition")}
+
+
+def create_topics(record):
+    for request in record["create"]:
+        body, headers = request["body"].encode(), {"Content-Type": "application/json"}
+        _direct.open(urllib.request.Request(request["url"], body, headers, method="PUT")).close()
 
 
 def client_options(name, resume, timeout):
@@ -95,7 +103,7 @@ class ThreadDriver:
     def append(self, records):
         for record in self.paced(records):
             try:
-                report(record, self.client.append(**arguments(record), idempotency_key=f"call {record['call']}"))
+                report(record, self.client.append(**arguments(record), idempotency_key=record["idempotency_key"]))
             except Error as error:
                 report(record, error)
             except ClientClosed:
@@ -117,6 +125,7 @@ class ThreadDriver:
         for record in records:
             if record["pause"]:
                 time.sleep(record["pause"])
+            create_topics(record)
             yield record
 
 
@@ -157,7 +166,7 @@ class TaskDriver:
 
     async def append(self, records):
         async for record in self.paced(records):
-            call = self.client.append(**arguments(record), idempotency_key=f"call {record['call']}")
+            call = self.client.append(**arguments(record), idempotency_key=record["idempotency_key"])
             try:
                 await self.report(record, asyncio.wait_for(call, record["cancel"] or None))
             except asyncio.TimeoutError:
@@ -187,6 +196,8 @@ class TaskDriver:
         for record in records:
             if record["pause"]:
                 await asyncio.sleep(record["pause"])
+            if record["create"]:
+                await asyncio.to_thread(create_topics, record)
             yield record
 
 

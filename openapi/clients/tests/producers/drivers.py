@@ -7,8 +7,14 @@ A driver reads one JSON command from each line, and writes {"done": true, "error
     {"do": "close"}
 
 Each sender is a list of records, which one thread, goroutine or task writes in order. A record has `call`, `topic`,
-`key`, `partition`, `value`, `pause`, the seconds to wait before it, and `cancel`, the seconds after which Go and
-asyncio cancel its append, or 0. At any time, a driver may write these lines:
+`key`, `partition`, `value`, and these fields:
+
+    idempotency_key   for an append
+    pause             the seconds to wait before it
+    create            the `url` and `body` of each PUT request to make before it, without the client
+    cancel            the seconds after which Go and asyncio cancel its append, or 0
+
+At any time, a driver may write these lines:
 
     {"call": NUMBER, "ack": ACK}       history.py has the fields of ACK and ERROR
     {"call": NUMBER, "error": ERROR}

@@ -19,6 +19,10 @@ class Record(NamedTuple):
     partition: int | None
     value: str  # the id, a colon, and padding
 
+    @property
+    def idempotency_key(self):
+        return f"record {self.id}"
+
 
 class Stored(NamedTuple):
     topic: str
@@ -69,12 +73,16 @@ class State(NamedTuple):
 
 @dataclass(eq=False)
 class Call:
-    """One record that was passed to the client. A resuming producer gets a record again in each session."""
+    """One record that was passed to the client.
+
+    A resuming producer gets a record again in each session, and an append can repeat an earlier one.
+    """
 
     record: Record
     round: "Round"
     results: list[Ack | Error] = field(default_factory=list)  # one, unless the client has a bug
     was_awaited: bool = False  # it had its result when the client's flush or close returned
+    follows_creation: bool = False  # its sender has created the topic before this call, during the same write
 
     @property
     def ack(self):

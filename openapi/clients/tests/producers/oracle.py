@@ -4,6 +4,7 @@ A check is named after the kind of violation that it finds.
 """
 
 from collections import Counter, defaultdict
+from itertools import pairwise
 from typing import NamedTuple
 
 from partitioning import partition_of, possible_partition_counts
@@ -61,6 +62,14 @@ class Locations:
 
 def _list(locations):
     return ", ".join(map(str, locations)) or "no offset"
+
+
+def _calls_by_record(history):
+    """Returns a list of calls for each record, oldest first."""
+    calls = defaultdict(list)
+    for call in history.calls:
+        calls[call.record.id].append(call)
+    return calls.values()
 
 
 # What is stored
@@ -121,11 +130,16 @@ def _sequence_of(history, call):
 @promise("docs/producers.md#choose-a-partition", "a record goes to the partition that it names, or to that of its key")
 def misplaced(history):
     locations = Locations(history)
-    for call in history.calls:
-        allowed = _allowed_partitions(history, call)
-        for stored in locations.during(call):
-            if allowed is not None and stored.partition not in allowed:
-                yield f"{call} with the key {call.record.key} is at {stored}, want a partition of {sorted(allowed)}"
+    for calls in _calls_by_record(history):
+        choices = [_allowed_partitions(history, call) for call in calls]
+        if None in choices:
+            continue
+
+        allowed = set().union(*choices)  # any of the calls may have stored the record
+        for call in calls:
+            for stored in locations.during(call):
+                if stored.partition not in allowed:
+                    yield f"{call} with the key {call.record.key} is at {stored}, want a partition of {sorted(allowed)}"
 
 
 def _allowed_partitions(history, call):
@@ -193,10 +207,37 @@ def invalid_result(history):
 @promise("openapi/clients/README.md#errors", "after the outcome not-applied, nothing is stored")
 def stored_but_not_applied(history):
     locations = Locations(history)
-    may_be_stored = {call.record.id for call in history.calls if call.ack or call.error.outcome == "unknown"}
+    may_be_stored = {call.record.id for call in history.calls if _may_have_stored(call)}
     for call in history.calls:
         if call.record.id not in may_be_stored and locations.after(call):
             yield f"{call} is at {_list(locations.after(call))}, but has failed with {call.error}"
+
+
+@promise("openapi/clients/README.md#store-one-record", "a duplicate was stored by an earlier attempt or caller")
+def false_duplicate(history):
+    if history.scenario.impatient:
+        return  # such a client can give a request up although the proxy passes its response on
+
+    for calls in _calls_by_record(history):
+        for position, call in enumerate(calls):
+            is_duplicate = call.round.write.method == "append" and call.ack and call.ack.duplicate
+            has_lost_a_response = call.record.idempotency_key in call.round.traffic.unconfirmed_keys
+            if is_duplicate and not has_lost_a_response and not any(map(_may_have_stored, calls[:position])):
+                yield f"{call} has got {call.ack}, although it is new, and no response to it was lost"
+
+
+def _may_have_stored(call):
+    return call.ack or call.error.outcome == "unknown"
+
+
+@promise("openapi/clients/README.md#store-one-record", "an append that repeats a stored one is a duplicate")
+def missed_duplicate(history):
+    for calls in _calls_by_record(history):
+        acknowledged = [call for call in calls if call.round.write.method == "append" and call.ack]
+        for earlier, call in pairwise(acknowledged):
+            is_same_log = history.states[earlier.round.first_state].log == history.states[call.round.last_state].log
+            if is_same_log and not call.ack.duplicate:
+                yield f"{call} has got {call.ack} after {earlier.ack}"
 
 
 @promise("docs/producers.md#what-a-failure-means", "a record fails only for a reason that the manual gives")

@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import json
 import math
+from dataclasses import replace
 
 from history import Ack, Call, Error, Record, Round, Session, State
 from proxy import Proxy
@@ -11,8 +13,7 @@ from stage import PATIENCE
 from steps import LARGE_RECORD, Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Snapshot, TakeOver, Write
 
 PRODUCER_NAME = "importer"
-IMPATIENT_TIMEOUT, PATIENT_TIMEOUT = 1, 10 * PATIENCE  # seconds
-SHORT_OUTAGE = 0.5  # seconds; for a client that does not give up
+IMPATIENT_TIMEOUT, PATIENT_TIMEOUT = 1, 0.75 * PATIENCE  # seconds
 MAX_TRIES_TO_COMBINE = 10
 
 
@@ -143,8 +144,10 @@ class Player:
 
     async def start_combining(self, write):
         """A client combines batches only once it has probed that route, and not for a while after a failure."""
-        senders = write.senders if write.method == "append" else 1
-        warm_up = Write(write.records, write.method, write.routing, senders=senders)
+        warm_up = Write(write.records, write.method, write.routing)
+        if write.method == "append":
+            warm_up = replace(warm_up, records=min(write.records, 72), senders=min(write.senders, 24))
+
         for _ in range(MAX_TRIES_TO_COMBINE):
             round = await self.play_round(warm_up, self.new_records(warm_up))
             if round.traffic.combined or round.failures:
@@ -152,17 +155,26 @@ class Player:
             await asyncio.sleep(0.15)
 
     def new_records(self, write):
-        first = len(self.history.records)
+        """A position in `repeats` gets an earlier append again, as long as there are any."""
+        appended = [call.record.id for call in self.calls if call.round.write.method == "append"]
+        repeatable = list(dict.fromkeys(appended))
+
+        records = []
         for position in range(write.records):
-            self.history.records.append(self.new_record(write, position, id=first + position))
-        return self.history.records[first:]
+            if position in write.repeats and repeatable:
+                record = self.history.records[repeatable.pop(0)]
+            else:
+                record = self.new_record(write, position, id=len(self.history.records))
+                self.history.records.append(record)
+            records.append(record._replace(sender=position * write.senders // write.records))
+        return records
 
     def new_record(self, write, position, id):
         """The topics take turns, and so do the keys or partitions of each."""
         turn, topic = id // len(self.topics), self.topics[id % len(self.topics)]
         return Record(
             id=id,
-            sender=position * write.senders // write.records,
+            sender=0,
             topic=topic,
             key={"keys": f"clé {turn % 97}", "one key": "anna"}.get(write.routing),
             partition=turn % (self.state.topics[topic].partitions or 1) if write.routing == "partitions" else None,
@@ -206,11 +218,26 @@ class Player:
         for position, call in enumerate(round.calls):
             records = senders.setdefault(call.record.sender, [])
             begins_a_later_wave = records and len(records) % wave_length == 0
-            pause = write.pause if begins_a_later_wave else 0
-            cancel = write.cancel_after if position in write.cancelled else 0
-            records.append({**call.record._asdict(), "call": len(self.calls), "pause": pause, "cancel": cancel})
+            creates_topics = write.creates and len(records) == wave_length
+            call.follows_creation = bool(write.creates) and len(records) >= wave_length
+            instructions = {
+                "call": len(self.calls),
+                "idempotency_key": call.record.idempotency_key,
+                "pause": write.pause if begins_a_later_wave else 0,
+                "cancel": write.cancel_after if position in write.cancelled else 0,
+                "create": self.requests_to_create(write.creates) if creates_topics else [],
+            }
+            records.append(call.record._asdict() | instructions)
             self.calls.append(call)
         return list(senders.values())
+
+    def requests_to_create(self, partitions):
+        """They bypass the client and the proxy, as those of another program would."""
+        body = json.dumps(self.topic_settings(partitions))
+        return [{"url": f"http://127.0.0.1:{self.server.port}/topics/{name}", "body": body} for name in self.topics]
+
+    def topic_settings(self, partitions):
+        return {"partitions": partitions, "maxBatchBytes": self.scenario.batch_bytes}
 
     async def interfere(self, write, sending):
         """Makes the operator's changes during a write, and ends its outage."""
@@ -218,7 +245,8 @@ class Player:
             await _either(sending, self.proxy.faults_used_up.wait())
             await self.operate(*write.meanwhile)
         if write.outage:
-            await _either(sending, self.has_failed.wait() if self.scenario.impatient else asyncio.sleep(SHORT_OUTAGE))
+            end = self.has_failed.wait() if self.scenario.impatient else asyncio.sleep(write.outage_seconds)
+            await _either(sending, end)
             await self.proxy.end_faults()
 
     # The operator
@@ -248,9 +276,8 @@ class Player:
                 for name, topic in existing.items():
                     await self.server.ask("PATCH", f"/topics/{name}", {"partitions": topic.partitions + more})
             case Create(partitions):
-                settings = {"partitions": partitions, "maxBatchBytes": self.scenario.batch_bytes}
                 for name in set(self.topics) - set(existing):
-                    await self.server.ask("PUT", f"/topics/{name}", settings)
+                    await self.server.ask("PUT", f"/topics/{name}", self.topic_settings(partitions))
             case Delete() if existing:
                 await self.end_log()
                 for name in existing:

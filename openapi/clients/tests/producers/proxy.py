@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import json
 import math
 import random
 import re
@@ -9,10 +10,11 @@ from collections import deque
 from typing import NamedTuple
 
 from line import proxy_page
-from messages import exchange, read_request
+from messages import Response, exchange, read_request
 from ports import reserved_port
 
 _CLOSE_TIMEOUT = 30  # seconds
+_IDEMPOTENCY_KEY = re.compile(rb"record \d+")
 
 
 class Fault(NamedTuple):
@@ -21,6 +23,7 @@ class Fault(NamedTuple):
     crashes: bool = False  # the server is killed after it has responded
     expires: bool = False  # the producers expire after the server has responded
     response: str | int = "whole"  # or "cut", or "none", or the status of a page that replaces it
+    retry_after: int = 0  # seconds; if set, that page is the refusal of a server that is starting
     request_delay: float = 0  # seconds
     response_delay: float = 0
 
@@ -45,12 +48,14 @@ FAULTS = {
     "503": Fault(delivers=False, response=503),
     "504-after": Fault(response=504, response_delay=0.4),
     "504-late": Fault(delivers=False, copies=True, response=504, response_delay=0.4),
+    # The pause is so long that a client misses its deadline if the appends of a burst take turns in waiting.
+    "not-ready": Fault(delivers=False, response=503, retry_after=6),
     # After these, a write may fail.
     "403": Fault(delivers=False, response=403),
     "403-after": Fault(response=403),
 }
 REFUSALS = ["403", "403-after"]
-TEMPORARY_FAULTS = [name for name in FAULTS if name not in ("pass", *REFUSALS)]
+TEMPORARY_FAULTS = [name for name in FAULTS if name not in ("pass", "not-ready", *REFUSALS)]
 _TOO_LARGE = Fault(delivers=False, response=413)
 
 
@@ -73,6 +78,7 @@ class Traffic:
         self.is_refused = False  # the proxy has refused a request that the client has no alternative to
         self.combined = 0  # requests with the batches of several partitions, or with several appends
         self.shared = 0  # only the latter
+        self.unconfirmed_keys = set()  # the idempotency keys that may be stored without the client's knowledge
 
 
 class Proxy(contextlib.AsyncExitStack):
@@ -196,6 +202,9 @@ class Proxy(contextlib.AsyncExitStack):
             self._note_request(request, name, response)
         if fault.copies:
             self._copies.append(request)
+        if _may_store_unnoticed(fault, response):
+            keys = _IDEMPOTENCY_KEY.findall(request.headers + request.body)
+            self.traffic.unconfirmed_keys.update(key.decode() for key in keys)
 
         await asyncio.sleep(fault.response_delay)
         return _respond(writer, fault, response)
@@ -253,9 +262,22 @@ class Proxy(contextlib.AsyncExitStack):
         self._note(f"  {fault_name}: {request.method} {request.path} {_summary(request.body)} -> {result}")
 
 
+def _may_store_unnoticed(fault, response):
+    gets_verdict = fault.response == "whole" and response and response.status < 500
+    return fault.copies or fault.delivers and not gets_verdict
+
+
+def _not_ready(retry_after):
+    headers = b"Content-Type: application/problem+json\r\nRetry-After: %d\r\nConnection: close\r\n" % retry_after
+    problem = {"status": 503, "code": "not-ready", "detail": "starting", "outcome": "not-applied", "retryable": True}
+    return Response(503, headers, json.dumps(problem).encode())
+
+
 def _respond(writer, fault, response):
     """Returns whether the connection can take another request."""
-    if isinstance(fault.response, int):
+    if fault.retry_after:
+        writer.write(_not_ready(fault.retry_after).encode())
+    elif isinstance(fault.response, int):
         writer.write(proxy_page(fault.response))
     elif response and fault.response == "cut":
         writer.write(response.encode()[:-5])

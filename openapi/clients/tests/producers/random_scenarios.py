@@ -10,6 +10,7 @@ from proxy import REFUSALS, TEMPORARY_FAULTS
 from steps import Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Scenario, Snapshot, TakeOver, Write
 
 MANY_PARTITIONS = 12  # all clients combine the batches of this many
+BURST = 1300  # appends at once; more than any client has threads, connections or places in its shared requests
 LOSSES = ["lose-response", "lose-response", "lose-request", "late", "502-after", "504-after", "504-late", "503"]
 
 
@@ -53,6 +54,10 @@ class Generator:
         # With only a few kinds of episodes, each kind is more likely to meet itself and the others.
         episodes = self.dice.choices(self.possible_episodes(), k=self.one_of(2, 3, 4))
         steps = self.one_of([], [self.write()], [self.write()])
+        settings = self.settings
+        if self.may_begin_without_topics() and self.dice.random() < 0.25:
+            steps, settings = [self.write_that_creates_topics()], replace(settings, partitions=0)
+
         for _ in range(self.one_of(2, 3, 4)):
             steps += self.dice.choice(episodes)()
             if self.settings.producer != "unnamed" and self.dice.random() < 0.6:
@@ -61,7 +66,16 @@ class Generator:
         # These come last, because a cancelled append can arrive at any time, also in a topic that is created again.
         if not self.resumes:
             steps += [self.concurrent_appends() for _ in range(self.one_of(0, 1, 2))]
-        return replace(self.settings, steps=steps)
+        if self.may_have_a_burst() and self.dice.random() < 0.05:
+            steps.append(self.burst())
+        return replace(settings, steps=steps)
+
+    def may_begin_without_topics(self):
+        """An import could not get past a missing topic, and a quota could refuse the request that creates it."""
+        return not (self.resumes or self.settings.auto_create or self.settings.quota)
+
+    def may_have_a_burst(self):
+        return not (self.resumes or self.settings.impatient or self.settings.quota)
 
     def possible_episodes(self):
         episodes = [self.storm, self.storm, self.outage, self.refusal, self.growth]
@@ -73,7 +87,7 @@ class Generator:
 
         # An import repeats its input, so a lower limit or a topic with fewer partitions could make every run fail.
         if not self.resumes:
-            episodes += [self.lower_limit]
+            episodes += [self.lower_limit, self.repeats_after_growth]
         # A request that an impatient client has given up can arrive at any time, also in a topic that is created again.
         if not self.resumes and not self.settings.impatient:
             episodes += [self.recreation, self.recreation, self.rollback, self.rollback]
@@ -116,6 +130,7 @@ class Generator:
             method="append",
             routing=self.one_of("keys", "partitions", "none"),
             large=self.some_positions(records, chance=0.3),
+            repeats=self.repeated_positions(records),
             senders=senders,
             then="close" if close_after else "wait",
             cancelled=sorted(self.dice.sample(range(records), self.one_of(0, 1, records // 3))),
@@ -123,6 +138,33 @@ class Generator:
             close_after=close_after,
             target=self.one_of("combined", "combined", "writes"),
             faults=[fault] * self.one_of(0, 1, 1, 3),
+        )
+
+    def burst(self):
+        return Write(
+            BURST,
+            method="append",
+            routing=self.one_of("keys", "partitions", "none"),
+            repeats=self.repeated_positions(24),
+            senders=BURST,
+            target="combined",
+            outage=self.one_of("", "not-ready", "refuse", *LOSSES),
+            outage_seconds=2,
+        )
+
+    def write_that_creates_topics(self):
+        """The second wave must succeed, although the client may still be looking the topics up for the first."""
+        return Write(
+            self.one_of(4, 8),
+            method=self.one_of("send", "send", "append"),
+            routing=self.one_of("keys", "partitions", "none"),
+            senders=self.one_of(1, 2),
+            waves=2,
+            pause=self.one_of(0, 0.05),
+            creates=self.settings.partitions,
+            then=self.one_of("wait", "flush"),
+            target="all",
+            faults=["slow-response"] * self.one_of(0, 4),
         )
 
     def write_to_one_partition(self):
@@ -146,6 +188,9 @@ class Generator:
         if self.resumes or self.dice.random() > chance:
             return []
         return sorted({self.dice.randrange(records) for _ in range(self.one_of(1, 2))})
+
+    def repeated_positions(self, records):
+        return sorted(self.dice.sample(range(records), self.one_of(0, 1, records // 4)))
 
     def write_with_losses(self):
         if self.partitions >= MANY_PARTITIONS and self.dice.random() < 0.4:
@@ -201,6 +246,14 @@ class Generator:
         more = self.one_of(1, 4)
         self.partitions += more
         return self.around(Grow(more))
+
+    def repeats_after_growth(self):
+        """The originals are then in other partitions than their repeats would go to, also for a new client."""
+        appends = Write(24, "append", self.one_of("keys", "keys", "none"), senders=self.one_of(4, 12))
+        more = self.one_of(1, 4)
+        self.partitions += more
+        repeating = replace(appends, repeats=list(range(1, 24, 4)), target="combined")
+        return [replace(appends, then=self.one_of("wait", "close")), Grow(more), repeating]
 
     def recreation(self):
         self.partitions = self.one_of(self.partitions, self.partitions, self.partitions // 2 + 1, self.partitions + 3)

@@ -16,9 +16,9 @@ FORGOTTEN = ("out-of-order-sequence", "unknown-producer-id", "producer-expired",
 def needless_failures(history):
     """Yields the calls that have failed without a reason."""
     for session in history.sessions:
-        causes = []
+        causes = set()
         for round in session.rounds:
-            causes += [call for call in round.failures if any(reason(history, call) for reason in REASONS)]
+            causes |= {call for call in round.failures if any(reason(history, call) for reason in REASONS)}
             for call in round.failures:
                 if call not in causes and not any(follows_from(history, cause, call) for cause in causes):
                     yield call
@@ -34,13 +34,16 @@ def follows_from(history, cause, call):
 
 
 def timed_out(history, call):
-    """openapi/clients/README.md#errors. On a busy machine, any record of an impatient client can time out."""
+    """openapi/clients/README.md#errors. On a busy machine, any record of an impatient client can time out.
+
+    Every outage is far shorter than the deadline of any other client, and so must fail nothing.
+    """
     return history.scenario.impatient and call.error.code in (*TIMED_OUT, *TEMPORARY)
 
 
 def cancelled(history, call):
     """The caller has stopped waiting for its append."""
-    return call.round.calls.index(call) in call.round.write.cancelled and call.error.code == "canceled"
+    return call.error.code == "canceled" and call.round.calls.index(call) in call.round.write.cancelled
 
 
 def closed(history, call):
@@ -79,7 +82,7 @@ def missing_topic(history, call):
     topics = [topic for state in history.states_during(call.round) for topic in state.topics.values()]
     is_transaction = call.round.write.method == "transaction"
     is_missing = any(not topic.partitions or is_transaction and not topic.exists for topic in topics)
-    return call.error.code == "unknown-topic" and is_missing
+    return call.error.code == "unknown-topic" and is_missing and not call.follows_creation
 
 
 def missing_partition(history, call):

@@ -2,6 +2,7 @@
 
 from dataclasses import replace
 
+from random_scenarios import BURST
 from steps import Create, Delete, Expire, Grow, LimitBatch, LimitBody, RollBack, Scenario, Snapshot, TakeOver, Write
 
 
@@ -11,6 +12,31 @@ def _too_large_after_a_combined_request(fault):
 
 
 SCENARIOS = {
+    # Each append must pause by itself, and not behind the pauses of the others.
+    "burst_meets_a_short_outage": Scenario(
+        [Write(records=BURST, method="append", senders=BURST, target="combined", outage="not-ready", outage_seconds=5)],
+    ),
+    # The acknowledgement of a repeat names another partition than its request, and that must not affect the others.
+    "shared_appends_repeat_some_after_growth": Scenario(
+        [
+            Write(records=12, method="append", then="close"),
+            Grow(3),
+            Write(records=48, method="append", repeats=list(range(1, 48, 4)), senders=16, target="combined"),
+        ],
+    ),
+    "appends_follow_added_partitions_at_once": Scenario(
+        [Write(method="append"), Grow(3), Write(records=16, method="append", senders=4)],
+    ),
+    # The failure of the first record is still unread when the second is sent.
+    "topic_is_created_after_a_failed_send": Scenario(
+        [Write(records=2, waves=2, pause=0, creates=1, then="flush")],
+        partitions=0,
+    ),
+    # The server has already told the first lookup that the topic is missing, but the response is still on its way.
+    "topic_is_created_during_a_lookup": Scenario(
+        [Write(records=4, senders=2, waves=2, creates=1, target="all", faults=["slow-response"] * 4)],
+        partitions=0,
+    ),
     # The refusal of the retry proves that the record is not stored, whatever became of the first request.
     "expiry_and_a_503": Scenario([Write(), Expire(), Write(faults=["503"])]),
     # The first request has stored the record. The retry is too large, so its refusal says nothing about that.

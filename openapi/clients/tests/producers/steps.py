@@ -55,9 +55,11 @@ class Write(Part):
     routing: str = "keys"  # or "one key", "partitions" or "none"
     size: int = 10  # bytes of each value
     large: list = field(default_factory=list)  # the positions of the records that have LARGE_RECORD bytes instead
+    repeats: list = field(default_factory=list)  # the positions of the appends that repeat one of an earlier write
     senders: int = 1  # threads, goroutines or tasks that share the records
     waves: int = 1  # each sender divides its records into this many parts
     pause: float = 0.05  # seconds between two waves
+    creates: int = 0  # if set, each sender creates the topics with so many partitions before its second wave
     then: str = "wait"  # or "flush", or "close", after which a new client takes over
     cancelled: list = field(default_factory=list)  # the positions of the appends that their callers cancel, if they can
     cancel_after: float = 0.002  # seconds from the start of such a call
@@ -66,6 +68,7 @@ class Write(Part):
     target: str = "writes"  # the requests that meet the faults; proxy.py has the choices, also for the next two
     faults: list = field(default_factory=list)  # one for each request, in the order of their arrival
     outage: str = ""  # the fault of all other requests, until an impatient client has given a record up
+    outage_seconds: float = 0.5  # how long it lasts for any other client, whose deadline is far longer
     meanwhile: list = field(default_factory=list)  # an operator's steps, for which requests wait after the last fault
 
 
