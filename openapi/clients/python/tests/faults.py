@@ -83,6 +83,8 @@ class _Request(BaseHTTPRequestHandler):
             return self.cut()
         if fate == "503 before":
             return self.answer(503, b"busy")
+        if fate == "early hints":
+            self.wfile.write(b"HTTP/1.1 103 Early Hints\r\nLink: </style.css>\r\n\r\n")
         if fate == "redirect":
             self.send_response(307)
             self.send_header("Location", self.server.target.url + self.path)

@@ -217,6 +217,11 @@ class ConnectionsTest(Case):
 
         self.assertEqual([one.fileno() for one in sockets], [-1])
 
+    def test_interim_response_is_skipped(self):
+        topic, log = self.topic(), self.faulty("early hints")
+
+        self.assertEqual([log.append(topic, n) for n in range(2)], [(0, 0, False), (0, 1, False)])
+
     def test_connection_to_a_proxy_holds_no_data_back(self):
         """The server stands in for the proxy, because it takes requests with a whole URL too."""
         with new_sockets() as sockets:

@@ -10,6 +10,7 @@ from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache, partial
+from http.client import HTTPResponse
 from typing import Any
 from urllib.parse import unquote, unquote_to_bytes
 
@@ -92,6 +93,8 @@ def _pool_class(pool_base: Any, connection_base: Any) -> Any:
     """Adapts one of urllib3's pools. It has several, for TLS and for SOCKS, each with its own class of connections."""
 
     class Connection(connection_base):  # type: ignore[misc]
+        response_class = _FinalResponse
+
         def connect(self) -> None:
             """Marks a failure to connect as such. urllib3 reports one also if a proxy has lost the response."""
             try:
@@ -117,6 +120,17 @@ def _pool_class(pool_base: Any, connection_base: Any) -> Any:
         QueueCls: Any = staticmethod(lambda _: queue.SimpleQueue())  # Ctrl-C could leave the usual queue locked
 
     return Pool
+
+
+class _FinalResponse(HTTPResponse):
+    """Skips all interim responses, such as a proxy's 103. Python skips only a 100, and takes any other for the end.
+
+    The real response would then stay on the connection, where the next request could take it for its own.
+    """
+
+    def _read_status(self) -> tuple[str, int, str]:
+        version, status, reason = super()._read_status()  # type: ignore[misc]
+        return version, 100 if status < 200 else status, reason
 
 
 def _is_lasting(error: Exception) -> bool:
