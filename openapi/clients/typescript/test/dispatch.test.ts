@@ -10,7 +10,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { Client } from "oncelog";
 import { dispatch, dispatcherBehindFetch } from "../src/transport/dispatch.js";
-import { harness, quiet, startProxy, upTo } from "./harness.js";
+import { harness, quiet, startProxy, stoppable, upTo } from "./harness.js";
 import { reservePort } from "./ports.js";
 
 const { server, topic, values } = harness();
@@ -46,6 +46,20 @@ test("on this version of Node.js, no write goes through fetch", async (t) => {
 
   assert.deepEqual(writes, ["batches", "batches", "records", "transactions"].map((route) => ({ route, usesFetch: false })));
   assert.equal((await values(name)).length, 4);
+});
+
+test("a worker's commits do not go through fetch, but its claims do", async (t) => {
+  const [name, encodings] = [await topic("commits", [1]), new Map<string, unknown>()];
+  const url = await startProxy(t, server.url, ({ path, headers }, send) => {
+    encodings.set(path, headers.get("Accept-Encoding"));
+    return send();
+  });
+  const options = stoppable();
+
+  await new Client(url).work(name, "c", options.stop, options);
+
+  assert.equal(encodings.get(`/topics/${name}/consumers/c/partitions/0`), "identity");
+  assert.match(String(encodings.get(`/topics/${name}/consumers/c/claim`)), /gzip/);
 });
 
 const original = fetch;

@@ -38,6 +38,8 @@ export interface Request {
     body?: string | undefined;
     /** The body has records, so it may have to wait for room on the line. */
     upload?: boolean;
+    /** A worker's commit. Like an upload, it gets only a short response, so it need not go through fetch; see dispatch.ts. */
+    isCommit?: boolean;
     /** Nothing else limits how many such requests a program starts at once, so it may have to wait for others to end. */
     isLimited?: boolean;
     /** A shared request may already have stored the record, so a failure has the outcome "unknown". */

@@ -26,7 +26,8 @@ export class CommitRequests {
     async sendAlone(commit, deadline, signal) {
         await this.#sendWithOffers([commit], () => {
             const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
-            const request = { member: "nextOffset", deadline, body: JSON.stringify({ nextOffset, done, generation, within, after, offer }), signal };
+            const body = JSON.stringify({ nextOffset, done, generation, within, after, offer });
+            const request = { member: "nextOffset", deadline, isCommit: true, body, signal };
             return this.#job.server.call("PUT", `${this.#claims.url}/partitions/${partition}`, request);
         });
         this.#claims.noteRenewed(commit.lease);
@@ -108,7 +109,7 @@ export class CommitRequests {
         try {
             await this.#sendWithOffers(commits, () => {
                 const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
-                return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, body, signal });
+                return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, isCommit: true, body, signal });
             });
         }
         catch (error) {

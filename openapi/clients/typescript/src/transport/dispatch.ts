@@ -2,7 +2,7 @@
 //
 // The request goes straight to the "dispatcher" behind the global fetch, which belongs to undici, the HTTP library of Node.js. It
 // thus has the same connections, proxy, certificates and tracing, and the client needs no import that a bundler would have to leave
-// out. Reads stay with fetch, which decompresses them.
+// out. Reads and claims stay with fetch, which decompresses them.
 import { onAbort, reasonOf } from "../runtime/abort.js";
 import { kindOfGlobalFetch } from "../runtime/global_fetch.js";
 import { type Answer, type Exchanged, type ExchangeOptions, type Init, silenceMs } from "./exchange.js";

@@ -6,7 +6,7 @@ exports.dispatch = dispatch;
 //
 // The request goes straight to the "dispatcher" behind the global fetch, which belongs to undici, the HTTP library of Node.js. It
 // thus has the same connections, proxy, certificates and tracing, and the client needs no import that a bundler would have to leave
-// out. Reads stay with fetch, which decompresses them.
+// out. Reads and claims stay with fetch, which decompresses them.
 const abort_js_1 = require("../runtime/abort.js");
 const global_fetch_js_1 = require("../runtime/global_fetch.js");
 const exchange_js_1 = require("./exchange.js");
