@@ -10,6 +10,7 @@ import time
 import traceback
 from pathlib import Path
 
+import broken_replicas  # noqa: F401 (it adds its scenarios)
 import failures  # noqa: F401 (it adds its scenarios)
 import mistakes  # noqa: F401 (it adds its scenarios)
 import outages  # noqa: F401 (it adds its scenarios)
@@ -20,7 +21,7 @@ from stage import PATIENCE, Stage
 
 HERE = Path(__file__).resolve().parent
 KINDS = ["go", "python", "asyncio", "typescript", "push"]
-SCENARIO_FILES = ["scenarios.py", "outages.py", "shared_commits.py", "failures.py", "mistakes.py", "traefik.py"]
+SCENARIO_MODULES = ["scenarios", "outages", "shared_commits", "failures", "mistakes", "broken_replicas", "traefik"]
 SLOW = "/slow"  # ends the name of a scenario that is played on a slow stage
 
 
@@ -45,7 +46,7 @@ async def play(name, stage, jobs):
             stage.check()
         except Exception as error:
             frames = [(Path(at.filename).name, at.lineno) for at in traceback.extract_tb(error.__traceback__)]
-            places = [f"{file}:{line}" for file, line in frames if file in SCENARIO_FILES]
+            places = [f"{file}:{line}" for file, line in frames if file.removesuffix(".py") in SCENARIO_MODULES]
             story = f"{error!r} at {', '.join(places)}\n{stage.describe()}".replace("\n", "\n        ")
             print(f"FAIL  {stage.kind} {name}\n        {story}", flush=True)
             return False

@@ -147,10 +147,10 @@ def proxy_page(status):
     return _response(status, "Content-Type: text/html\r\nLocation: /sign-in", "<p>A page of the proxy</p>")
 
 
-def problem(status, code, retryable):
+def problem(status, code, retryable, **more):
     """Returns an error response in the server's format."""
     fields = {"status": status, "code": code, "detail": code, "outcome": "not-applied", "retryable": retryable}
-    return _response(status, "Content-Type: application/problem+json", json.dumps(fields))
+    return _response(status, "Content-Type: application/problem+json", json.dumps(fields | more))
 
 
 def _response(status, headers, body):
