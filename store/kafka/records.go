@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"bytes"
 	"slices"
 	"time"
 	"unicode/utf8"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
-	"github.com/oncelog/oncelog/store/repeat"
 )
 
 // Record values are stored unchanged, so that any Kafka consumer can read them. A record's content type and
@@ -137,83 +135,3 @@ func detectValueFormat(value []byte, contentType string) batch.Form {
 	}
 	return batch.FormRaw
 }
-
-// sameRecords reports whether the stored records starting at offset have the same payload as b. It ignores deleted
-// records, whether a value was sent as JSON, text or bytes, the formatting of JSON, and a multipart form's boundary.
-func sameRecords(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
-	return allRecordsMatch(b, stored, offset, false)
-}
-
-// sameRecordsApartFromTimes is like [sameRecords], but ignores the records' timestamps.
-func sameRecordsApartFromTimes(b *batch.Batch, stored []*kgo.Record, offset int64) bool {
-	return allRecordsMatch(b, stored, offset, true)
-}
-
-func allRecordsMatch(b *batch.Batch, stored []*kgo.Record, offset int64, ignoreTimes bool) bool {
-	whole, err := batch.Parse(b.Bytes)
-	var r batch.Reader
-	if err != nil || r.ResetVerified(b.Bytes) != nil {
-		return false
-	}
-
-	// Some record headers may change between retries. The server then leaves the headers out of the batch's hash
-	// (b.Digest), and this comparison ignores them too.
-	headersMayChange := whole.Digest != b.Digest
-
-	var mine batch.Record
-	for ; len(stored) > 0; offset++ {
-		if ok, err := r.Next(&mine); !ok || err != nil {
-			return err == nil
-		}
-		// The stored record at this offset has been deleted, so there is nothing to compare with.
-		if stored[0].Offset != offset {
-			continue
-		}
-		if !sameRecord(&mine, stored[0], headersMayChange, ignoreTimes) {
-			return false
-		}
-		stored = stored[1:]
-	}
-	return true
-}
-
-func sameRecord(mine *batch.Record, stored *kgo.Record, headersMayChange, ignoreTimes bool) bool {
-	var theirs batch.Record
-	fromKafkaRecord(&theirs, stored, time.Time{})
-	bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
-	sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value) ||
-		repeat.SameForm(mine, &theirs)
-	if !sameValue || !sameBytes(mine.Key, theirs.Key) {
-		return false
-	}
-
-	// Compare the headers in Kafka's format, in which they include the record's timestamp.
-	var encoded kmsg.Record
-	toKafkaRecord(&encoded, mine)
-	var storedHeaders []kmsg.Header
-	for _, h := range stored.Headers {
-		storedHeaders = append(storedHeaders, kmsg.Header(h))
-	}
-
-	return slices.EqualFunc(
-		headersToCompare(encoded.Headers, headersMayChange, ignoreTimes),
-		headersToCompare(storedHeaders, headersMayChange, ignoreTimes),
-		func(a, b kmsg.Header) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
-}
-
-// headersToCompare removes the headers in which a retry may differ. One is always oncelog's own content-type, which
-// comes first.
-func headersToCompare(headers []kmsg.Header, headersMayChange, ignoreTimes bool) []kmsg.Header {
-	if len(headers) > 0 && headers[0].Key == headerContentType {
-		headers = headers[1:]
-	}
-	return slices.DeleteFunc(headers, func(h kmsg.Header) bool {
-		if h.Key == headerTimestamp {
-			return ignoreTimes
-		}
-		return headersMayChange
-	})
-}
-
-// sameBytes reports whether two byte slices are equal, treating nil and empty as different.
-func sameBytes(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
