@@ -27,6 +27,8 @@ type balancerOptions struct {
 	gateways      []*serverProcess
 	lostResponses float64                                                   // the share that becomes a 502
 	intercept     func(http.ResponseWriter, *http.Request) (responded bool) // for combined requests; may be nil
+	// wrap returns the transport to the gateways, which sees the responses before any is lost. It may be nil.
+	wrap func(http.RoundTripper) http.RoundTripper
 }
 
 func isCombinedRequest(r *http.Request) bool {
@@ -52,6 +54,10 @@ func startBalancer(t *testing.T, o balancerOptions) *balancer {
 			b.count(response)
 			return nil
 		},
+	}
+
+	if o.wrap != nil {
+		proxy.Transport = o.wrap(transport)
 	}
 
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,8 +1,14 @@
 package endtoend
 
 import (
+	"bytes"
 	"context"
+	"encoding/base64"
 	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -55,23 +61,87 @@ type pausingStorm struct {
 
 	mu       sync.Mutex
 	outcomes map[string]error // by the record's value
+	// mayRepeat has the value of each record that has reached a gateway, and says whether the manual lets Kafka store it
+	// again; see [stallWatcher].
+	mayRepeat map[string]bool
+}
+
+const stormExpiry = 4 * time.Second
+
+var (
+	stormValue    = regexp.MustCompile(`\d/\d\d-\d\d`)
+	combinedBatch = regexp.MustCompile(`"batchBase64":"([^"]*)"`)
+)
+
+// A stallWatcher finds the requests whose records may be stored twice. A gateway sends a batch only while half of the
+// expiry is left, so those are the requests that take at least that long to reach the log.
+type stallWatcher struct {
+	http.RoundTripper
+	storm *pausingStorm
+	// isExpiryHidden means that the gateways may not read the expiry, and so cannot tell that a first batch is late.
+	isExpiryHidden bool
+}
+
+func (w stallWatcher) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body == nil {
+		return w.RoundTripper.RoundTrip(r)
+	}
+
+	var sent, received bytes.Buffer
+	began := time.Now()
+	if _, err := sent.ReadFrom(r.Body); err != nil {
+		return nil, err
+	}
+	r.Body = io.NopCloser(bytes.NewReader(sent.Bytes()))
+
+	response, err := w.RoundTripper.RoundTrip(r)
+	if err == nil {
+		_, err = received.ReadFrom(response.Body)
+		response.Body.Close()
+		response.Body = io.NopCloser(&received)
+	}
+
+	delay := time.Since(began)
+	if age, _ := strconv.Atoi(r.Header.Get("Oncelog-Retry-Age")); w.isExpiryHidden {
+		delay += time.Duration(age) * time.Millisecond
+	}
+	mayStillLand := err != nil || bytes.Contains(received.Bytes(), []byte("commit-timeout"))
+	w.storm.noteRequest(sent.String(), mayStillLand || delay >= stormExpiry/2)
+	return response, err
+}
+
+func (s *pausingStorm) noteRequest(body string, hasStalled bool) {
+	batches := []string{body}
+	for _, match := range combinedBatch.FindAllStringSubmatch(body, -1) {
+		decoded, _ := base64.StdEncoding.DecodeString(match[1]) // readInOrder notices a missing value
+		batches = append(batches, string(decoded))
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, value := range stormValue.FindAllString(strings.Join(batches, " "), -1) {
+		s.mayRepeat[value] = s.mayRepeat[value] || hasStalled
+	}
 }
 
 // runPausingStorm sends each request to a random gateway, and loses some responses. Every second pause lasts until the
 // brokers have forgotten the producers, and the others end about when they do.
-func runPausingStorm(t *testing.T, k *cluster, topic string, partitions int, gateways ...*serverProcess) {
+func runPausingStorm(
+	t *testing.T, k *cluster, topic string, partitions int, isExpiryHidden bool, gateways ...*serverProcess,
+) {
 	t.Helper()
-	const producers, bursts, expiry = 8, 6, 4 * time.Second
+	const producers, bursts = 8, 6
 	k.createTopics(k.startGateway(), partitions, topic)
-	k.shortenProducerExpiry(expiry)
+	k.shortenProducerExpiry(stormExpiry)
 
 	lostResponses := 0.02
 	if partitions == widePartitions {
 		lostResponses = 0.01 // a forgotten producer's batch is refused twice: together with others, and then alone
 	}
-	front := startBalancer(t, balancerOptions{gateways: gateways, lostResponses: lostResponses})
 
-	s := &pausingStorm{t: t, topic: topic, partitions: partitions, outcomes: map[string]error{}}
+	s := &pausingStorm{t: t, topic: topic, partitions: partitions, outcomes: map[string]error{}, mayRepeat: map[string]bool{}}
+	watch := func(next http.RoundTripper) http.RoundTripper { return stallWatcher{next, s, isExpiryHidden} }
+	front := startBalancer(t, balancerOptions{gateways: gateways, lostResponses: lostResponses, wrap: watch})
 	for range producers {
 		p, err := producer.New(front.url, producer.WithBatchBytes(100), producer.WithHook(s.countReset))
 		must(t, err)
@@ -84,7 +154,7 @@ func runPausingStorm(t *testing.T, k *cluster, topic string, partitions int, gat
 		if burst%2 == 1 {
 			k.awaitProducersExpired(topic)
 		} else {
-			time.Sleep(expiry)
+			time.Sleep(stormExpiry)
 		}
 		s.sendBurst(burst)
 	}
@@ -116,8 +186,12 @@ func (s *pausingStorm) sendBurst(burst int) {
 	})
 }
 
-// readInOrder returns the stored values, and checks that each sender's ascend within a partition.
+// readInOrder returns the stored values, and checks that each sender's ascend within a partition. Only the records of a
+// stalled request may come again.
 func (s *pausingStorm) readInOrder(g *serverProcess) map[string]bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
 	stored := map[string]bool{}
 	for partition := range s.partitions {
 		latest := map[string]string{}
@@ -125,7 +199,15 @@ func (s *pausingStorm) readInOrder(g *serverProcess) map[string]bool {
 			must(s.t, err)
 			value := string(r.Value)
 			sender, _, _ := strings.Cut(value, "/")
-			if value <= latest[sender] {
+			mayRepeat, wasSeen := s.mayRepeat[value]
+
+			switch {
+			case !wasSeen:
+				s.t.Fatalf("record %s is stored, but the test has not found it in any request", value)
+			case stored[value] && mayRepeat:
+				s.t.Logf("record %s is stored again, after a request with it has stalled", value)
+				continue
+			case value <= latest[sender]:
 				s.t.Errorf("record %s follows %s, want each once and in order", value, latest[sender])
 			}
 			latest[sender], stored[value] = value, true
@@ -158,12 +240,12 @@ func (s *pausingStorm) checkOutcomes(stored map[string]bool) {
 
 func TestKafkaStormWithPauses(t *testing.T) {
 	k := testCluster(t)
-	runPausingStorm(t, k, "pauses", 3, k.startGateway(), k.startGateway())
+	runPausingStorm(t, k, "pauses", 3, false, k.startGateway(), k.startGateway())
 }
 
 func TestKafkaStormWithPausesAndManyPartitions(t *testing.T) {
 	k := testCluster(t)
-	runPausingStorm(t, k, "wide-pauses", widePartitions, k.startGateway(), k.startGateway())
+	runPausingStorm(t, k, "wide-pauses", widePartitions, false, k.startGateway(), k.startGateway())
 }
 
 // These gateways may not read the brokers' expiry.
@@ -171,7 +253,7 @@ func TestSecureKafkaStormWithPauses(t *testing.T) {
 	k := testSecureCluster(t)
 	flags := k.addUser(kadm.ScramSha512)
 	k.grant(k.name, literalACLs().Topics(k.name), kadm.OpRead, kadm.OpWrite)
-	runPausingStorm(t, k.cluster, k.name, 3, newServerProcess(t, flags...), newServerProcess(t, flags...))
+	runPausingStorm(t, k.cluster, k.name, 3, true, newServerProcess(t, flags...), newServerProcess(t, flags...))
 }
 
 func TestKafkaProduceOnAQuietPipe(t *testing.T) {
