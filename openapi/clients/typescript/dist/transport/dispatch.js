@@ -9,7 +9,8 @@ import { silenceMs } from "./exchange.js";
 import { dispatcherVersion, globalDispatcher } from "./http1.js";
 /** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
 export function dispatcherBehindFetch() {
-    if (kindOfGlobalFetch() !== "node" || globalDispatcher(dispatcherVersion + 1))
+    const hasUnknownAPI = globalDispatcher(3) !== undefined;
+    if (kindOfGlobalFetch() !== "node" || hasUnknownAPI)
         return undefined;
     return globalDispatcher(dispatcherVersion); // the first call of fetch creates it
 }

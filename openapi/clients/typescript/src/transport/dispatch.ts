@@ -14,7 +14,9 @@ declare const Buffer: { concat(chunks: Bytes[]): Bytes };
 
 /** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
 export function dispatcherBehindFetch(): Dispatcher | undefined {
-  if (kindOfGlobalFetch() !== "node" || globalDispatcher(dispatcherVersion + 1)) return undefined;
+  const hasUnknownAPI = globalDispatcher(3) !== undefined;
+  if (kindOfGlobalFetch() !== "node" || hasUnknownAPI) return undefined;
+
   return globalDispatcher(dispatcherVersion); // the first call of fetch creates it
 }
 

@@ -13,7 +13,8 @@ const exchange_js_1 = require("./exchange.js");
 const http1_js_1 = require("./http1.js");
 /** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
 function dispatcherBehindFetch() {
-    if ((0, global_fetch_js_1.kindOfGlobalFetch)() !== "node" || (0, http1_js_1.globalDispatcher)(http1_js_1.dispatcherVersion + 1))
+    const hasUnknownAPI = (0, http1_js_1.globalDispatcher)(3) !== undefined;
+    if ((0, global_fetch_js_1.kindOfGlobalFetch)() !== "node" || hasUnknownAPI)
         return undefined;
     return (0, http1_js_1.globalDispatcher)(http1_js_1.dispatcherVersion); // the first call of fetch creates it
 }
