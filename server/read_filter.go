@@ -35,7 +35,7 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 	for _, condition := range conditions {
 		if name, text, ok := strings.Cut(condition, "="); !ok {
 			q.addError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
-		} else if operator := findUnsupportedOperator(name, text); operator != "" {
+		} else if operator := search.FindComparison(condition); operator != "" {
 			q.addError("where", "has the operator "+operator+", but only = exists, as in body:/type=invoice.*; "+
 				"if these characters belong to a name or a text, search with key or contains")
 		} else if len(text) > maxSearchTextBytes {
@@ -72,20 +72,6 @@ func (s *Server) decryptSearchOfAdmin(caller *access.Caller, q *readRequest) {
 
 	isAdmin := func(topic string) bool { return caller.MayTopic(access.Admin, topic) == nil }
 	q.decrypt = func(r *batch.Record) bool { return s.options.SecretKey.DecryptResponse(r, isAdmin) }
-}
-
-// findUnsupportedOperator returns the comparison operator, such as >=, around the first equals sign of a condition,
-// or "". Taken literally, body:/total>=100 would look for a field named "total>", and match nothing.
-func findUnsupportedOperator(beforeEquals, afterEquals string) string {
-	for _, sign := range []string{"!", "<", ">"} {
-		if strings.HasSuffix(beforeEquals, sign) {
-			return sign + "="
-		}
-	}
-	if strings.HasPrefix(afterEquals, "=") {
-		return "=="
-	}
-	return ""
 }
 
 // anyFilterParamName returns the name of one of the filter parameters in the query, for use in an error message.
