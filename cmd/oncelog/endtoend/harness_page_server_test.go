@@ -15,8 +15,7 @@ import (
 //	ONCELOG_PAGE_STORE=bucket bash .ci/minio -- go test -run TestPage ./cmd/oncelog/endtoend
 //	ONCELOG_PAGE_STORE=kafka go test -run TestPage ./cmd/oncelog/endtoend
 //
-// The second needs a cluster as in [testCluster], and deletes all of its topics. Tests that need a feature of the local
-// store then fail, such as those that erase on Kafka, or that restore a backup into a server with a bucket.
+// The second needs a cluster as in [testCluster], and deletes all of its topics.
 const pageStoreVariable = "ONCELOG_PAGE_STORE"
 
 // newPageServer starts a server for a browser test and marks the test as parallel. A tab takes seconds of CPU time, so
@@ -60,6 +59,22 @@ func preparePageTest(t *testing.T) []string {
 const pageSecretKey = "b25seS1mb3ItdGVzdHMtb25seS1mb3ItdGVzdHMtMzI="
 
 func isPageOnKafka() bool { return os.Getenv(pageStoreVariable) == "kafka" }
+
+// skipPageTestOnKafka skips a test of something that a gateway lacks.
+func skipPageTestOnKafka(t *testing.T, lack string) {
+	t.Helper()
+	if isPageOnKafka() {
+		t.Skip("a gateway " + lack)
+	}
+}
+
+// skipPageTestUnlessStandalone skips a test that changes the files of a server, which only a standalone one relies on.
+func skipPageTestUnlessStandalone(t *testing.T) {
+	t.Helper()
+	if os.Getenv(pageStoreVariable) != "" {
+		t.Skip("this test changes the server's data directory")
+	}
+}
 
 func deleteKafkaTopicsAtEnd(t *testing.T, g *serverProcess) {
 	t.Helper()

@@ -25,12 +25,16 @@ func TestPageActsOnceOnADoubleClick(t *testing.T) {
 
 	p.click(firstDismissButton)
 	p.waitForText("#letters-open", "3 open")
+	p.pointAt("h1") // the list holds its rows still until the pointer leaves
+	p.waitForText(letterRow(0), "evt_1")
 	p.clickSecondTime(firstDismissButton)
 	p.waitForText("#letters-report", "Offset 0 of partition 0 (evt_0) was dismissed.")
 
 	handler.repair()
 	p.click(firstResendButton)
 	p.waitForText("#letters-open", "2 open")
+	p.pointAt("h1")
+	p.waitForText(letterRow(0), "evt_2")
 	p.clickSecondTime(firstResendButton)
 	p.waitForText("#letters-report", "(evt_1) was delivered")
 
@@ -103,20 +107,21 @@ func TestPageReportsFailedActionsAsPast(t *testing.T) {
 	p.clickButton("main", "Pause")
 	p.waitForText("#push-state", "paused")
 	p.click(firstResendButton)
-	p.waitForText("#letters-report", "the record was not sent, because the push was paused")
+	p.waitForText(letterRow(0), "the record was not sent, because the push was paused")
 
 	p.clickButton("main", "Resume")
 	p.waitUntil(`!/is paused/.test(document.querySelector("main").innerText)`)
 
 	g.kill()
 	p.click(firstDismissButton)
-	p.waitForText("#letters-report", "the request got no response")
+	p.waitForText(letterRow(0), "the request got no response")
 	g.start()
 	p.waitForText("#live", "live")
 	p.waitUntil(`!document.body.innerText.includes("not responding")`)
 }
 
 func TestPageSaysHowManySnapshotsItHasTaken(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
 	g := newPageServer(t)
 	p := openPage(t, g)
 	p.visit("#/snapshots", "Snapshots – oncelog")
@@ -126,4 +131,23 @@ func TestPageSaysHowManySnapshotsItHasTaken(t *testing.T) {
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	p.clickButton("main", "Take snapshots")
 	p.waitForMainText("2 snapshots were taken.")
+}
+
+func TestPageErasesNothingInANewTopicOfTheSameName(t *testing.T) {
+	skipPageTestOnKafka(t, "erases no records")
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendTexts("orders", "old")
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	eval[string](p, `location.hash = "#/story/orders/0/0"`)
+	p.clickButton("main", "Erase…")
+
+	must(t, g.client.DeleteTopic(t.Context(), "orders"))
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendTexts("orders", "new")
+	p.clickButton("dialog", "Erase")
+
+	p.waitForMainText("the request failed")
+	g.awaitValues("orders", "new\n")
 }

@@ -73,7 +73,9 @@ func TestPageKeepsTheFocus(t *testing.T) {
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	p.pressEnterOn(letters+" li", "Dismiss")
 	p.waitForText("#letters-open", "1 open")
-	p.waitUntil(`document.activeElement.matches(".cases li") && document.activeElement.textContent.includes("evt_1")`)
+	p.waitUntil(`document.activeElement.matches(".cases li") && document.activeElement.textContent.includes("was dismissed")`)
+	p.do(chromedp.KeyEvent(kb.Tab), chromedp.KeyEvent(kb.Tab))
+	p.waitUntil(`document.activeElement.textContent === "evt_1"`)
 	p.pressEnterOn(letters+" li", "Dismiss")
 	p.waitUntil(fmt.Sprintf(`document.activeElement.matches(%q)`, letters))
 

@@ -11,6 +11,7 @@ import (
 )
 
 func TestPageNamesTheRecordsOfLettersAndAttempts(t *testing.T) {
+	skipPageTestOnKafka(t, "erases no records")
 	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Oncelog-Offset") != "3" {

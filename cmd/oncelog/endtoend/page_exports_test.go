@@ -25,7 +25,24 @@ func TestPageOffersACompleteCSVAndOneForSpreadsheets(t *testing.T) {
 	}
 }
 
+func TestPageSaysWhichTextItsCSVEncodes(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("notes", 1, openapi.TopicConfig{})
+	g.appendTexts("notes", "-5 degrees")
+	p := openPage(t, g)
+	p.visit("#/topics/notes", "notes – oncelog")
+
+	p.waitForMainText("The plain CSV has text that could run as a formula, such as +49 or -5 degrees, in base64.")
+	if csv := p.download("csv"); !strings.Contains(csv, `base64,"LTUgZGVncmVlcw=="`) {
+		t.Errorf("the CSV is %q, want the text in base64", csv)
+	}
+	if csv := p.download("spreadsheet"); !strings.Contains(csv, "-5 degrees") {
+		t.Errorf("the CSV for spreadsheets is %q, want the text readable", csv)
+	}
+}
+
 func TestPageExportsARecordThatItsIdempotencyKeyHasFound(t *testing.T) {
+	skipPageTestOnKafka(t, "finds no record by its idempotency key")
 	g := newPageServerWithAuth(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("another record"))

@@ -86,6 +86,7 @@ func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHand
 // TestPageResendsAnEvent follows an incident from the amber headline to the green one. The page finds the event, shows
 // the handler's response as text, and resends the event.
 func TestPageResendsAnEvent(t *testing.T) {
+	skipPageTestOnKafka(t, "finds no record by its idempotency key")
 	t.Parallel()
 	for _, width := range []int64{1440, 390} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
@@ -180,6 +181,7 @@ func TestPageListsDeadLetters(t *testing.T) {
 }
 
 func TestPageDismissesAndErases(t *testing.T) {
+	skipPageTestOnKafka(t, "erases no records")
 	g, p, _ := startIncident(t, 2)
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	p.waitForText("#letters-open", "2 open")
@@ -215,6 +217,7 @@ func TestPageDismissesAndErases(t *testing.T) {
 }
 
 func TestPageShowsClosedTopicsAndOutages(t *testing.T) {
+	skipPageTestOnKafka(t, "closes no topics")
 	g := newPageServer(t)
 	g.createTopic("chat.17", 1, openapi.TopicConfig{ExpireAfterMs: new((24 * time.Hour).Milliseconds())})
 	g.newManualProducer("chat.17", 0).mustSend(0, 0, paidOrderJSON)

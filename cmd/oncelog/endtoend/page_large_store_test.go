@@ -92,6 +92,7 @@ func TestPageOfAWideTopicBeginsWithTotalsAndSettings(t *testing.T) {
 }
 
 func TestPageSearchesManyTopicsAndTheirSnapshots(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
 	g := newPageServer(t)
 	for i := range 300 {
 		g.createTopic(fmt.Sprint("tenant-", i), 1, openapi.TopicConfig{})

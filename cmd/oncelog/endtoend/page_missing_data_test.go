@@ -182,6 +182,7 @@ func TestPageReportsFailedLookups(t *testing.T) {
 }
 
 func TestPageReportsARestore(t *testing.T) {
+	skipPageTestUnlessStandalone(t)
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	backup := filepath.Join(t.TempDir(), "backup.db")

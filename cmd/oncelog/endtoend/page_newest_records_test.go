@@ -3,6 +3,7 @@ package endtoend
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,4 +93,35 @@ func TestPageShowsSpacesInKeys(t *testing.T) {
 	p.click(".records li:nth-child(2) summary")
 	p.waitForMainText(`Record key: "anna  "`)
 	p.checkAppearance("keys-with-spaces")
+}
+
+func TestPageKeepsAnIdleListSteady(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	for range 6 {
+		g.appendRecords("orders", 0, slices.Repeat([]batch.Record{textRecord(strings.Repeat("x", 1000))}, 500)...)
+	}
+	p := openPage(t, g)
+
+	for _, view := range []string{"orders/0", "orders"} {
+		p.visit("#/topics/"+view, view+" – oncelog")
+		p.waitForText(".record-place", "2999")
+		eval[chromedp.Void](p, `{
+			window.realFetch ??= fetch;
+			window.polls = [];
+			window.fetch = async (url, options) => {
+				const response = await realFetch(url, options);
+				if (String(url).includes("/records?")) polls.push((await response.clone().json()).records.length);
+				return response;
+			};
+		}`)
+
+		p.waitUntil(`polls.length >= 3`)
+		if got := eval[[]int](p, `polls`); slices.Max(got) > 0 {
+			t.Errorf("the polls of %s have read %v records, want none", view, got)
+		}
+		if got := p.texts(".record-place"); len(got) != 20 || !strings.HasSuffix(got[0], "2999") {
+			t.Errorf("%s lists %q, want the last 20 records", view, got)
+		}
+	}
 }

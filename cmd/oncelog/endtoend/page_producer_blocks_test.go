@@ -8,6 +8,7 @@ import (
 )
 
 func TestPageExplainsANextIDBeyondTheReservedOnes(t *testing.T) {
+	skipPageTestOnKafka(t, "has no blocks of producer ids")
 	g := newPageServer(t)
 	_, err := g.client.ClaimProducer(t.Context(), "importer") // its block is only for named producers
 	must(t, err)
@@ -21,6 +22,7 @@ func TestPageExplainsANextIDBeyondTheReservedOnes(t *testing.T) {
 }
 
 func TestPageShowsProducerBlocks(t *testing.T) {
+	skipPageTestOnKafka(t, "has no blocks of producer ids")
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	first := g.newManualProducer("orders", 0)

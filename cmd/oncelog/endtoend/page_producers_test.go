@@ -87,6 +87,7 @@ func TestPageListsEpochsAndSequences(t *testing.T) {
 }
 
 func TestPageFindsProducersByPartOfAName(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
 	g := newPageServer(t)
 	const stock = "stock_movements_of_all_the_shops"
 	for name, topic := range map[string]string{"Till-1": stock, "till-2": "stocktaking", "importer": "orders"} {

@@ -132,3 +132,26 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	p.search("example.org") // every record matches, so the search pauses
 	p.waitForText("#search-progress", "Stopped: 100 matches in 100 of 1,000,000 records.")
 }
+
+func TestPageShowsNothingOfADeletedTopic(t *testing.T) {
+	g := newPageServer(t)
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+
+	for _, view := range []string{"#/topics/orders?q=anna", "#/topics/orders/0?q=anna", "#/story/orders/0/0"} {
+		g.createTopic("orders", 1, openapi.TopicConfig{})
+		g.appendTexts("orders", "anna has paid")
+		eval[string](p, fmt.Sprintf(`location.hash = %q`, view))
+		p.waitForMainText("has paid")
+
+		must(t, g.client.DeleteTopic(t.Context(), "orders"))
+		p.waitUntil(`!document.querySelector("main").textContent.includes("has paid")`)
+		p.waitForText(`main [role="alert"]`, "orders")
+
+		g.createTopic("orders", 1, openapi.TopicConfig{})
+		g.appendTexts("orders", "anna is back")
+		p.waitForMainText("is back")
+		p.wantNoMainText("has paid")
+		must(t, g.client.DeleteTopic(t.Context(), "orders"))
+	}
+}

@@ -21,6 +21,7 @@ func (g *serverProcess) takeSnapshots() {
 
 // TestPageSnapshots takes a snapshot, follows the links to it, and verifies it.
 func TestPageSnapshots(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
 	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	s := g.newManualProducer("orders", 1)
@@ -66,6 +67,7 @@ func TestPageSnapshots(t *testing.T) {
 
 // TestPageSnapshotsInPages: the list has only the latest snapshot of each partition, and long lists have pages.
 func TestPageSnapshotsInPages(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
 	g := newPageServer(t)
 	g.createTopic("orders", 60, openapi.TopicConfig{})
 	g.takeSnapshots()
@@ -97,6 +99,7 @@ func TestPageSnapshotsInPages(t *testing.T) {
 
 // TestPageDrawsSegments: a partition's page draws each segment, and marks each snapshot at its offset.
 func TestPageDrawsSegments(t *testing.T) {
+	skipPageTestOnKafka(t, "knows no segments")
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{SegmentBytes: new(int64(1024))})
 	p := openPage(t, g)

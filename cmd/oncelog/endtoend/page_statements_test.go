@@ -182,9 +182,7 @@ func TestPageTryItWithLargeInput(t *testing.T) {
 }
 
 func TestPageTryItLeavesOnlyATopicThatExpires(t *testing.T) {
-	if isPageOnKafka() {
-		t.Skip("a topic on Kafka cannot expire")
-	}
+	skipPageTestOnKafka(t, "expires no topics")
 	g := newPageServer(t)
 	p := openPage(t, g)
 	p.visit("#/try", "Try it – oncelog")

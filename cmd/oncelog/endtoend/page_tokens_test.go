@@ -1,6 +1,10 @@
 package endtoend
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
 
 func TestPageGivesTheReasonForEachRefusedToken(t *testing.T) {
 	g := newPageServerWithAuth(t)
@@ -14,6 +18,9 @@ func TestPageGivesTheReasonForEachRefusedToken(t *testing.T) {
 		p.waitUntil(`document.querySelector("#token").value === "" && document.querySelector("#token-refusal").checkVisibility()`)
 		p.waitForText("#token-refusal", eval[string](p,
 			`fetch("events", { headers: { Authorization: "Bearer `+token+`" } }).then((r) => r.json()).then((p) => p.detail)`))
+		if !eval[bool](p, `document.querySelector("#sign-out").hidden`) {
+			t.Error("the page offers to sign out, although nobody has signed in")
+		}
 	}
 
 	p.fill("#token", g.createToken("--scope", "produce"))
@@ -63,4 +70,27 @@ func TestPageShowsATargetsResponseOnlyToAnAdmin(t *testing.T) {
 	p.click(".records summary")
 	p.waitForMainText("oncelog-answer: (encrypted; an admin sees it in the consumer's dead letters)")
 	p.wantNoMainText("no customer")
+}
+
+func TestPageOffersToScheduleOnlyAConsumerThatTheTokenMayChange(t *testing.T) {
+	g := newPageServerWithAuth(t, "--stuck-after", "1s")
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	tokens := map[string]string{}
+	for _, name := range []string{"anna", "ben"} {
+		tokens[name] = g.createToken("--scope", "consume", "--name", name)
+		_, err := g.clientWithToken(tokens[name]).Claim(t.Context(), "orders", name, openapi.ClaimRequest{Member: "m"})
+		must(t, err)
+	}
+	g.newManualProducer("orders", 0).mustSend(0, 0, paidOrderJSON)
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.useToken(tokens["ben"])
+	finding := func(consumer string) string { return `.urgent li:has(a[href="#/consumers/orders/` + consumer + `"])` }
+	for _, name := range []string{"anna", "ben"} {
+		p.waitUntil(`document.querySelector('` + finding(name) + ` details').open = true`)
+	}
+
+	p.wantButtons(finding("ben")+" .links", "Mark as scheduled")
+	p.wantButtons(finding("anna") + " .links")
 }

@@ -26,6 +26,7 @@ func (p *page) findEvent(id, words string) {
 }
 
 func TestPageShowsASource(t *testing.T) {
+	skipPageTestOnKafka(t, "finds no record by its idempotency key")
 	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard", KeyFrom: "body:/" + markup})
@@ -112,6 +113,7 @@ func TestPageShowsAPush(t *testing.T) {
 }
 
 func TestPageShowsAWrongSecretKey(t *testing.T) {
+	skipPageTestUnlessStandalone(t)
 	g := newPageServer(t)
 	g.createTopic("payments", 1, openapi.TopicConfig{})
 	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})

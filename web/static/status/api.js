@@ -49,7 +49,7 @@ export function query(params) {
   return `?${new URLSearchParams(pairs.filter(([, v]) => v !== "" && v !== undefined))}`;
 }
 
-/** Sends a request, with JSON if there is a body, and with further header fields. Returns {ok, text} for every status. */
+/** Sends a request, with JSON if there is a body, and with further header fields. Returns {ok, headers, text} for every status. */
 export async function send(method, url, body, signal, fields = {}) {
   const headers = { ...credentials(), ...fields, ...(body === undefined ? {} : { "Content-Type": "application/json" }) };
   try {
@@ -64,7 +64,26 @@ const noAnswer = () => new Problem({ detail: "The server is not responding" });
 
 /** Sends a request and returns the JSON of the answer. Throws a Problem. */
 export async function call(method, url, body, signal) {
-  const { ok, text } = await send(method, url, body && JSON.stringify(body), signal);
+  return jsonOf(method, await send(method, url, body && JSON.stringify(body), signal));
+}
+
+/**
+ * Reads a page of records, and returns it with its cursor. A partition's read has the cursor only in a header.
+ * @param {string} url
+ * @param {AbortSignal} signal
+ * @returns {Promise<any>}
+ */
+export async function getRecords(url, signal) {
+  const response = await send("GET", url, undefined, signal);
+  return { cursor: response.headers.get("Next-Cursor") ?? undefined, ...jsonOf("GET", response) };
+}
+
+/**
+ * @param {string} method
+ * @param {{ok: boolean, text: string}} response
+ * @returns {any}
+ */
+function jsonOf(method, { ok, text }) {
   let answer;
   try {
     answer = ok && text === "" && method !== "GET" ? {} : JSON.parse(text);

@@ -10,7 +10,7 @@ import { letters } from "./letters.js";
 import { move } from "./move.js";
 import { obstacleNote, push } from "./push.js";
 import { isAdmin, needsAdmin } from "./settings.js";
-import { link, panel, table, view } from "./view.js";
+import { link, panel, pastFailure, table, view } from "./view.js";
 
 const since = (time) => (time === null ? "never" : ago(time));
 
@@ -145,7 +145,8 @@ export function consumer(topic, name) {
   const report = h("div", { class: "part" });
   const moveButton = (p) => action("Move…", report, async () => {
     replace(report);
-    replace(report, await move(topic, name, p.partition));
+    replace(report, await move(topic, name, p.partition).catch(pastFailure));
+    report.firstElementChild?.scrollIntoView({ block: "nearest" }); // the partition's row may be far below
     refresh();
   });
   const list = table({
@@ -178,7 +179,7 @@ export function consumer(topic, name) {
     return null;
   };
   const v = view({
-    title: name, above: [link("Consumers", "consumers"), link(topic, "topics", topic)],
+    title: name, above: [link("Consumers", "consumers"), link(topic, "topics", topic)], isAboutTopic: true,
     async load(signal) {
       const [about, open] = await Promise.all([get(path`/topics/${topic}/consumers/${name}`, signal).catch(ifForeign), given.read(signal)]);
       admin = open !== "forbidden";

@@ -13,7 +13,7 @@
 /** @typedef {Behind & Outlook & {waited: number, urgent: boolean}} Row */
 
 import { action } from "./actions.js";
-import { call, path } from "./api.js";
+import { call, get, path, query, token } from "./api.js";
 import { h, replace, setAttribute, setText } from "./dom.js";
 import { age, count, counted, duration, moment, nearly, rate } from "./format.js";
 import { table } from "./view.js";
@@ -91,6 +91,36 @@ export function scheduleButton(topic, consumer, scheduled, report, done) {
     replace(report);
     done?.();
   });
+}
+
+/**
+ * Returns the button that marks the consumer of a finding as scheduled. Every token sees the finding, so the button stays
+ * hidden unless this one may change the consumer.
+ * @param {string} topic
+ * @param {string} consumer
+ * @param {HTMLElement} report gets an error
+ * @returns {HTMLButtonElement}
+ */
+export function scheduleButtonIfAllowed(topic, consumer, report) {
+  const button = scheduleButton(topic, consumer, true, report);
+  button.hidden = token() !== "";
+  if (button.hidden) {
+    mayChangeConsumer(topic, consumer).then((isAllowed) => {
+      button.hidden = !isAllowed;
+    }, () => {}); // the consumer's own page has the button too
+  }
+  return button;
+}
+
+/**
+ * @param {string} topic
+ * @param {string} consumer
+ * @returns {Promise<boolean>}
+ */
+async function mayChangeConsumer(topic, consumer) {
+  /** @type {{items: {name: string}[]}} only those that the token may use */
+  const { items } = await get(path`/topics/${topic}/consumers` + query({ limit: 1000 }));
+  return items.some((c) => c.name === consumer);
 }
 
 /**

@@ -27,7 +27,8 @@ export function exportLinks(topic) {
     { at: path`/topics/${topic}/export.${format}`, options, link: h("a", { download: `${topic}.${format}`, "data-export": id }, name) }));
   const [csv, ndjson, spreadsheet] = exports.map((e) => e.link);
   const what = h("span");
-  const element = h("p", { class: "muted small export-matches", hidden: true }, what, csv, ", ", ndjson, " or ", spreadsheet, ", which shortens long values and escapes formulas");
+  const element = h("p", { class: "muted small export-matches", hidden: true }, what, csv, ", ", ndjson, " or ", spreadsheet,
+    ", which shortens long values and escapes formulas. The plain CSV has text that could run as a formula, such as +49 or -5 degrees, in base64.");
   /** @type {Map<string, string>} by path */
   const tickets = new Map();
   /** @type {Selection | null | undefined} */

@@ -4,10 +4,11 @@ import { h, setText } from "./dom.js";
 
 /**
  * Returns the hold of a list. Before the list moves its rows, it calls keepsBack, and leaves them if that returns true.
- * The hold calls redraw when the reason for that may have ended. The note belongs next to the list.
+ * The hold calls redraw when the reason for that may have ended. The note belongs next to the list. Call keepHeight
+ * before changing an element in or above the list, whose new height would move the rows too.
  * @param {HTMLElement} list
  * @param {() => void} redraw
- * @returns {{note: HTMLElement, keepsBack: (isOutdated: boolean) => boolean}}
+ * @returns {{note: HTMLElement, keepsBack: (isOutdated: boolean) => boolean, keepHeight: (element: HTMLElement) => void}}
  */
 export function listHold(list, redraw) {
   const note = h("p", { class: "note wait small held-note", role: "status" });
@@ -21,11 +22,13 @@ export function listHold(list, redraw) {
     list.addEventListener(type, () => note.textContent !== "" && setTimeout(redraw), { capture: true });
   }
 
+  const isPointedAt = () => isMouse && list.matches(":hover");
+
   function reason() {
     if (list.querySelector("details[open]") !== null) {
       return "a record is open";
     }
-    if (isMouse && list.matches(":hover")) {
+    if (isPointedAt()) {
       return "the pointer is on it";
     }
     return list.querySelector(":focus-visible") === null ? "" : "it has the keyboard focus";
@@ -37,6 +40,18 @@ export function listHold(list, redraw) {
       const why = isOutdated ? reason() : "";
       setText(note, why && `This list has changed, but is paused while ${why}.`);
       return why !== "";
+    },
+    keepHeight(element) {
+      if (!isPointedAt()) {
+        return;
+      }
+
+      element.style.height = `${element.getBoundingClientRect().height}px`;
+      element.classList.add("held-height");
+      list.addEventListener("pointerleave", () => {
+        element.style.height = "";
+        element.classList.remove("held-height");
+      }, { once: true });
     },
   };
 }

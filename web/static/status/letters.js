@@ -7,15 +7,19 @@
 
 import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
-import { h, keyed, replace, setAttribute, setText } from "./dom.js";
-import { ago, count, counted, dateTime, position } from "./format.js";
+import { h, keyed, replace, setText } from "./dom.js";
+import { count, counted } from "./format.js";
+import { listHold } from "./hold.js";
 import { labeller } from "./labels.js";
-import { inQueues, recordSubject, resend, resendNote } from "./resend.js";
+import { hasRecord, letterRow } from "./letter-row.js";
+import { inQueues, resend, resendNote } from "./resend.js";
 import { retrySteps } from "./retry.js";
 import { setting } from "./settings.js";
-import { address, link, pastFailure } from "./view.js";
+import { link, pastFailure } from "./view.js";
 
 const shownLetters = 50;
+
+const keyOf = (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`;
 
 /**
  * Returns the panel of a consumer's dead letters. It is hidden while none is open and it has nothing to report.
@@ -39,6 +43,13 @@ export function letters(topic, consumer, refresh) {
   let pushed = false;
   let explained = ""; // what the advice was written for
   let stopped = false; // by the user, while all are resent
+  /** @type {Labelled[]} the first open letters */
+  let listed = [];
+  /** @type {Labelled[]} those in the list, which differ while it is held */
+  let shown = [];
+  /** @type {HTMLElement | null} the note in the row that the user has last closed */
+  let lastResult = null;
+  let isChangeRequested = false; // the user has just dismissed all, and the dialog has left the pointer on the list
   const report = h("div", { class: "part", id: "letters-report", role: "status" });
   const total = h("span", { class: "tag wait", id: "letters-open" });
   const about = h("p", { class: "muted" });
@@ -46,11 +57,12 @@ export function letters(topic, consumer, refresh) {
   const list = h("ol", { class: "cases", "aria-label": "Open dead letters" });
   const rest = h("p", { class: "muted small" });
   const rows = keyed(list, row);
+  const hold = listHold(list, drawRows);
   const stop = h("button", { type: "button", class: "small-button", hidden: true, onclick: close }, "Stop");
   const all = action("Resend all", report, resendAll);
   const buttons = h("div", { class: "buttons" }, stop, all, action("Dismiss all…", report, dismissAll));
   const element = h("section", { class: "panel", "aria-label": "Dead letters", hidden: true },
-    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, retry, report, list, rest);
+    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, retry, report, list, rest, hold.note);
 
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
@@ -66,38 +78,26 @@ export function letters(topic, consumer, refresh) {
   }
 
   function row(/** @type {Letter} */ letter) {
-    const { partition, offset } = letter;
-    const place = position(letter);
-    const when = h("span", { class: "faint small", title: dateTime(letter.at) });
-    const [name, about, error, answer] = [h("a", { translate: "no" }), h("span", { class: "record-about", translate: "no" }), h("span"), h("samp")];
-    const elsewhere = h("span", { class: "letter-differs" }, "The original record is not at this offset, for example because the topic was copied from another server.");
-    const named = () => ({ partition, offset, name: name.textContent });
-
-    // A button is busy until its task ends, so each task waits until the list shows the result.
-    const again = action("Resend", report, async () => {
-      replace(report, resendNote(named(), await resend(topic, consumer, letter)));
-      await refresh();
-    });
-    const dismiss = action("Dismiss", report, async () => {
-      const { dismissed } = await call("POST", `${at}/dismiss`, { partition, offset });
-      replace(report, h("p", { class: "note" }, recordSubject(named()), dismissed > 0 ? " was dismissed." : " had no open dead letter any more."));
-      await refresh();
-    });
-    return {
-      element: h("li", null, name, when, h("p", null, about, error, answer, elsewhere),
-        h("div", { class: "buttons" }, again, dismiss)),
-      update(/** @type {Labelled} */ now) {
-        setText(name, now.name);
-        setAttribute(name, "href", !now.differs && address("story", topic, partition, offset));
-        elsewhere.hidden = !now.differs;
-        error.hidden = !elsewhere.hidden; // the server withholds it
-        setText(about, now.about);
-        setText(error, /^\d+$/.test(now.error) ? `HTTP ${now.error}` : now.error);
-        setText(answer, now.answer ?? "");
-        setText(when, now.name === place ? ago(now.at) : `${place} · ${ago(now.at)}`);
-        again.hidden = !pushed || now.differs === true;
+    return letterRow(topic, consumer, letter, {
+      keepHeight: hold.keepHeight,
+      onResult(note, isClosed) {
+        lastResult = isClosed && stop.hidden ? note : null; // it must not replace the report of "Resend all"
+        return refresh();
       },
-    };
+    });
+  }
+
+  function drawRows() {
+    const isOutdated = listed.map(keyOf).join() !== shown.map(keyOf).join();
+    const isHeld = hold.keepsBack(isOutdated && open > 0 && !isChangeRequested);
+    const latest = new Map(listed.map((letter) => [keyOf(letter), letter]));
+    shown = isHeld ? shown.map((letter) => latest.get(keyOf(letter)) ?? letter) : listed;
+    rows(shown.map((letter) => ({ ...letter, isPushed: pushed })), keyOf);
+
+    if (lastResult !== null && !list.contains(lastResult)) { // its row has gone
+      replace(report, lastResult);
+      lastResult = null;
+    }
   }
 
   async function dismissAll() {
@@ -109,27 +109,33 @@ export function letters(topic, consumer, refresh) {
 
     const { dismissed } = await call("POST", `${at}/dismiss`, { all: true, until });
     replace(report, h("p", { class: "note" }, `${counted(dismissed, "dead letter was", "dead letters were")} dismissed.`));
+    isChangeRequested = true;
     await refresh();
+    isChangeRequested = false;
   }
 
-  // Tries each letter that is open now once, and those of one key in order.
+  // Tries each letter that is open now once, unless it is closed before its turn, and those of one key in order.
   async function resendAll() {
     const progress = h("p", { class: "note" }, "Resending…");
     const wanted = open;
-    let [tried, accepted] = [0, 0];
+    let [tried, accepted, closed] = [0, 0, 0];
     /** @type {Map<string, HTMLElement>} the last one of each kind */
     const failures = new Map();
     replace(report, progress);
+    lastResult = null;
     report.ariaBusy = "true"; // so that a screen reader says only the result
     stopped = stop.hidden = false;
     const tryOne = async (/** @type {Letter} */ letter) => {
-      const resent = await resend(topic, consumer, letter);
+      const resent = await resend(topic, consumer, letter, { ifOpen: true });
       if (resent.result === "accepted") {
         accepted++;
+      } else if (resent.closed) {
+        closed++;
       } else {
-        failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent));
+        failures.set(`${resent.result} ${resent.reason}`, resendNote(letter, resent, { isDeadLetter: true }));
       }
       tried++;
+      hold.keepHeight(report);
       setText(progress, `Resending: ${count(tried)} of ${count(Math.max(tried, wanted))} tried. Resending stops if you leave this page.`);
     };
     try {
@@ -142,7 +148,11 @@ export function letters(topic, consumer, refresh) {
       stop.hidden = true;
       report.ariaBusy = null;
     }
-    const summary = `${count(accepted)} of ${counted(Math.max(tried, wanted), "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`;
+    const summary = [
+      `${count(accepted)} of ${counted(Math.max(tried, wanted) - closed, "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`,
+      closed > 0 && `${counted(closed, "other was", "others were")} dismissed or resent meanwhile, and skipped.`,
+    ].filter(Boolean).join(" ");
+    hold.keepHeight(report);
     replace(report, h("p", { class: `note ${failures.size === 0 && !stopped ? "good" : "wait"}` }, summary), [...failures.values()]);
     if (element.isConnected) {
       await refresh();
@@ -156,18 +166,19 @@ export function letters(topic, consumer, refresh) {
       return typeof now === "string" ? now : { ...now, items: await labelled(now.items, now.deadLetterTopic, signal) };
     },
     show(now, hasPush) {
-      [open, cursor, pushed] = [now.open, now.cursor, hasPush];
+      [open, cursor, pushed, listed] = [now.open, now.cursor, hasPush, now.items];
+      drawRows();
+
       const none = open === 0 && now.complete;
       element.hidden = none && report.childElementCount === 0;
       total.hidden = about.hidden = retry.hidden = none;
       buttons.hidden = list.hidden = open === 0;
-      all.hidden = !pushed;
+      all.hidden = !pushed || (open === listed.length && !listed.some(hasRecord));
       setText(total, `${now.complete ? "" : "at least "}${count(open)} open`);
       if (now.deadLetterTopic !== null && explained !== `${now.deadLetterTopic} ${pushed}`) {
         explained = `${now.deadLetterTopic} ${pushed}`;
         explain(now.deadLetterTopic);
       }
-      rows(now.items, (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`);
       setText(rest, [
         open > now.items.length && `Showing the first ${count(now.items.length)} of ${count(open)}.`,
         !now.complete && "The server has not read all of the dead-letter topic, so more may be open.",

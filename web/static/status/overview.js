@@ -1,7 +1,7 @@
 // The overview: who needs attention, how far behind delivery is, the last five minutes, and what was out of the ordinary.
 
 import { get, root } from "./api.js";
-import { aboutTarget, deliveryPanel, scheduleButton } from "./delivery.js";
+import { aboutTarget, deliveryPanel, scheduleButtonIfAllowed } from "./delivery.js";
 import { copy, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { bytes, count, counted, duration, moment, rate } from "./format.js";
 import { chart } from "./lanes.js";
@@ -99,7 +99,7 @@ export function findingList(refresh, open) {
       h("summary", null, h("span", { class: "tag" }, words[f.code] ?? (aboutServer(f) ? "server" : "refused")), sentence, when),
       h("div", { class: "finding-more" }, advice, !aboutServer(f) && f.code !== "strangers" && h("p", { class: "small links" }, places(f),
         h("a", { href: `${root}/problems/${f.code}` }, "What this means"), button),
-      f.code in headlines && h("p", { class: "small links" }, links, f.code === "workers-stopped" && scheduleButton(f.topic, f.consumer, true, report)), report)));
+      f.code in headlines && h("p", { class: "small links" }, links, f.code === "workers-stopped" && scheduleButtonIfAllowed(f.topic, f.consumer, report)), report)));
     return {
       element: row,
       update(now) {

@@ -5,6 +5,7 @@
 
 import { get, Problem, path, query } from "./api.js";
 import { age } from "./format.js";
+import { hasExpired } from "./producer-troubles.js";
 
 const namedTopics = 5;
 const maxRefusedProducers = 20; // each costs a request; the overview lists the others
@@ -43,7 +44,7 @@ export async function searchProducers(topic, parameters, signal) {
 }
 
 /**
- * Returns rows for the producers whose first batch has left a gap. They have stored nothing, so the server's list lacks
+ * Returns rows for the producers that have left a gap, but have stored nothing or have expired. The server's list lacks
  * them, and only their findings name them.
  * @param {Finding[]} findings
  * @param {{pid: number}[]} listed
@@ -52,7 +53,7 @@ export async function searchProducers(topic, parameters, signal) {
  * @returns {Promise<object[]>}
  */
 export async function refusedProducers(findings, listed, { topic, search, state }, signal) {
-  const matchesSearch = (/** @type {Finding} */ f) => search === "" || search === String(f.pid) || f.name?.toLowerCase().includes(search.toLowerCase());
+  const matchesSearch = (/** @type {Finding} */ f) => String(f.pid).includes(search) || f.name?.toLowerCase().includes(search.toLowerCase());
   const gaps = findings.filter((f) => f.code === "out-of-order-sequence" && f.pid !== undefined && f.topic?.includes(topic) && matchesSearch(f));
   const unlisted = new Set(gaps.map((f) => f.pid).filter((pid) => !listed.some((p) => p.pid === pid)));
 
@@ -70,10 +71,11 @@ export async function refusedProducers(findings, listed, { topic, search, state 
     }
 
     const isLeftOut = state === (age(last.at) < activeMs ? "idle" : "active");
+    const isExpired = hasExpired(producer);
     return isLeftOut ? [] : [{
-      pid, name: producer.name, epoch: last.epoch, lastTimestamp: last.at, hasStoredNothing: true,
+      pid, name: producer.name, epoch: last.epoch, lastTimestamp: last.at, remark: isExpired ? "expired" : "nothing stored",
       newest: { topic: last.topic, partition: last.partition, lastSeq: -1 },
-      counters: { accepted: 0, duplicate: 0, held: 0, outOfOrder: gaps.filter((f) => f.pid === pid).length, fenced: 0, reused: 0 },
+      counters: { accepted: isExpired ? undefined : 0, duplicate: 0, held: 0, outOfOrder: gaps.filter((f) => f.pid === pid).length, fenced: 0, reused: 0 },
     }];
   }));
   return rows.flat();

@@ -3,34 +3,63 @@
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Finding"]} Finding */
 /** @typedef {components["schemas"]["Refusal"]} Refusal */
-/** @typedef {components["schemas"]["PartitionProducer"] & {refused?: Refusal}} Position */
+/** @typedef {components["schemas"]["PartitionProducer"] & {refused: Refusal[], gap?: Finding}} Position */
 
 import { count, range } from "./format.js";
 import { partitionName } from "./partition-lines.js";
 import { compareNames } from "./view.js";
 
 /**
- * Returns a producer's partitions, each with its latest refusal. Those with a current problem come first, then those
- * that have had one, and then the rest.
+ * Returns a producer's partitions, each with its refusals and the finding about its gap. Those with a current problem
+ * come first, then those that have had one, and then the rest.
  * @param {components["schemas"]["Producer"]} producer
  * @param {Finding[]} findings those about this producer
  * @returns {Position[]}
  */
 export function troubledFirst(producer, findings) {
-  const refusals = new Map(producer.rejected.toReversed().map((r) => [partitionName(r), r]));
+  const gaps = new Map(findings.filter((f) => f.code === "out-of-order-sequence").map((f) => [partitionName(f), f]));
+  const refusalsIn = (/** @type {string} */ name) => producer.rejected.filter((r) => partitionName(r) === name);
   const withOpenFinding = new Set(findings.filter((f) => f.level !== "over").map(partitionName));
 
   const rank = (/** @type {Position} */ p) => {
-    const hasGap = p.refused?.code === "out-of-order-sequence" && p.refused.epoch === p.epoch && p.refused.baseSeq > p.lastSeq + 1;
-    if (hasGap || withOpenFinding.has(partitionName(p))) {
+    if (owedRanges(p).length > 0 || withOpenFinding.has(partitionName(p))) {
       return 0;
     }
     const { outOfOrder, fenced, reused } = p.counters;
-    return p.refused !== undefined || p.held !== undefined || outOfOrder + fenced + reused > 0 ? 1 : 2;
+    return p.refused.length > 0 || p.held !== undefined || outOfOrder + fenced + reused > 0 ? 1 : 2;
   };
 
-  return producer.partitions.map((p) => ({ ...p, refused: refusals.get(partitionName(p)) }))
+  return producer.partitions.map((p) => ({ ...p, refused: refusalsIn(partitionName(p)), gap: gaps.get(partitionName(p)) }))
     .sort((a, b) => rank(a) - rank(b) || compareNames(a.topic, b.topic) || a.partition - b.partition);
+}
+
+/**
+ * Returns the sequences that were refused because of a gap, and have not been stored since, as ascending ranges.
+ * @param {{epoch: number, lastSeq: number, refused?: Refusal[]}} position
+ * @returns {{baseSeq: number, lastSeq: number}[]}
+ */
+export function owedRanges({ epoch, lastSeq: lastStored, refused = [] }) {
+  const owed = refused.filter((r) => r.code === "out-of-order-sequence" && r.epoch === epoch && r.lastSeq > lastStored);
+  /** @type {{baseSeq: number, lastSeq: number}[]} */
+  const ranges = [];
+  for (const { baseSeq, lastSeq } of owed.sort((a, b) => a.baseSeq - b.baseSeq)) {
+    const previous = ranges.at(-1);
+    if (previous !== undefined && baseSeq <= previous.lastSeq + 1) {
+      previous.lastSeq = Math.max(previous.lastSeq, lastSeq);
+    } else {
+      ranges.push({ baseSeq: Math.max(baseSeq, lastStored + 1), lastSeq });
+    }
+  }
+  return ranges;
+}
+
+/**
+ * Returns whether a producer has no state any more, although a refusal shows that it has stored batches.
+ * @param {components["schemas"]["Producer"]} producer
+ * @returns {boolean}
+ */
+export function hasExpired({ partitions, rejected }) {
+  return partitions.length === 0 && rejected.some((r) => r.code === "producer-expired" || (r.expectedSeq ?? 0) > 0);
 }
 
 /**

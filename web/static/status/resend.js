@@ -28,10 +28,11 @@ export const accepted = ({ status }) => status !== null && status >= 200 && stat
  * @param {string} topic
  * @param {string} consumer
  * @param {Position} position
+ * @param {{ifOpen: boolean}} options with ifOpen, the server sends nothing if the record's dead letter has been closed
  * @returns {Promise<Resent>}
  */
-export function resend(topic, consumer, { partition, offset }) {
-  return call("POST", path`/topics/${topic}/consumers/${consumer}/push/resend`, { partition, offset });
+export function resend(topic, consumer, { partition, offset }, { ifOpen }) {
+  return call("POST", path`/topics/${topic}/consumers/${consumer}/push/resend`, { partition, offset, ifOpen: ifOpen || undefined });
 }
 
 /**
@@ -92,9 +93,10 @@ export function recordSubject(record) {
  * Returns a note that says what came of a resend.
  * @param {Position & {name?: string}} record
  * @param {Resent} resent
+ * @param {{isDeadLetter: boolean}} options any other record may never have failed before
  * @returns {HTMLElement}
  */
-export function resendNote(record, { result, attempt, reason }) {
+export function resendNote(record, { result, attempt, reason }, { isDeadLetter }) {
   const subject = recordSubject(record);
   if (result !== "accepted" && result !== "failed") {
     return h("p", { class: "note wait" }, subject, ` was not sent: ${reason ?? notSent[result]}.`);
@@ -102,5 +104,5 @@ export function resendNote(record, { result, attempt, reason }) {
   const answer = attempt === null ? "" : ` (${outcome(attempt)})`;
   return result === "accepted"
     ? h("p", { class: "note good" }, subject, ` was delivered${answer}.`)
-    : h("p", { class: "note wait" }, subject, ` has failed again${answer}. `, attempt?.answer && h("samp", null, attempt.answer));
+    : h("p", { class: "note wait" }, subject, ` ${isDeadLetter ? "has failed again" : "could not be resent"}${answer}. `, attempt?.answer && h("samp", null, attempt.answer));
 }

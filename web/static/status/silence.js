@@ -71,18 +71,18 @@ const readIdleTimeoutMs = 30_000;
  * long, such as a resend to a slow target, and would take effect after the page had reported a failure.
  * @param {string} url
  * @param {RequestInit} options
- * @returns {Promise<{ok: boolean, text: string}>}
+ * @returns {Promise<{ok: boolean, headers: Headers, text: string}>}
  */
 export async function fetchText(url, options) {
   if (options.method !== "GET") {
     const response = await overNetwork(fetch(url, options));
-    return { ok: response.ok, text: await overNetwork(response.text()) };
+    return { ok: response.ok, headers: response.headers, text: await overNetwork(response.text()) };
   }
-  return fetchWithIdleTimeout(url, options, readIdleTimeoutMs, async ({ ok }, chunks) => {
+  return fetchWithIdleTimeout(url, options, readIdleTimeoutMs, async ({ ok, headers }, chunks) => {
     let text = "";
     for await (const chunk of chunks) {
       text += chunk;
     }
-    return { ok, text };
+    return { ok, headers, text };
   });
 }

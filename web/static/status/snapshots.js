@@ -189,7 +189,7 @@ export function snapshot(topic, partition, offset) {
     panel("Producers", explanation, lines, none, pages.element));
   const unsupported = h("p", { class: "note", hidden: true }, gatewayHasNone);
   const v = view({
-    title: `Snapshot of ${topic}/${partition} at offset ${shownOffset}`, above: [link("Snapshots", "snapshots"), link(topic, "snapshots", topic)], seconds: 10,
+    title: `Snapshot of ${topic}/${partition} at offset ${shownOffset}`, above: [link("Snapshots", "snapshots"), link(topic, "snapshots", topic)], seconds: 10, isAboutTopic: true,
     async load(/** @type {AbortSignal} */ signal) {
       /** @type {components["schemas"]["SnapshotDetail"] | null} */
       const s = await ifSupported(get(at + query({ limit: rowsPerPage, pageToken: pages.cursor() }), signal));

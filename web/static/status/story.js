@@ -5,7 +5,7 @@
 /** @typedef {components["schemas"]["StoryConsumer"]} Reader */
 
 import { action, ask } from "./actions.js";
-import { call, get, path, query } from "./api.js";
+import { call, get, getRecords, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { eventName, eventType } from "./events.js";
 import { count, counted, dateTime } from "./format.js";
@@ -25,7 +25,7 @@ export function storyView(topic, partition, offset) {
   const told = story(topic, { partition: Number(partition), offset: Number(offset) }, "This record", () => v.refresh());
   const untitled = `Story of offset ${offset}`;
   const v = view({
-    title: untitled,
+    title: untitled, isAboutTopic: true,
     async load(/** @type {AbortSignal} */ signal) {
       const event = await told.load(signal);
       v.retitle(event || untitled);
@@ -69,32 +69,50 @@ export function story(topic, position, name, changed) {
     list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
-    const [state, sentence, related, answer] = [h("span"), h("span"), h("span"), h("samp")];
+    const [state, sentence, related, answerLabel, answer] = [h("span"), h("span"), h("span"), h("span"), h("samp")];
+    const response = h("span", { class: "case-response" }, answerLabel, answer);
+    const result = h("div", { class: "part case-result", role: "status" });
     let linked = ""; // what the element related was written for
-    const again = action("Resend", report, async () => {
-      replace(report, resendNote(position, await resend(topic, consumer, position)));
+    let isDeadLetter = false;
+    const again = action("Resend", result, async () => {
+      const options = { ifOpen: isDeadLetter, isDeadLetter };
+      replace(result, resendNote(position, await resend(topic, consumer, position, options), options));
       changed(false);
     });
     return {
       element: h("li", { "data-consumer": consumer },
-        link(consumer, "consumers", topic, consumer), state, h("p", null, sentence, related, answer), h("div", { class: "buttons" }, again)),
+        link(consumer, "consumers", topic, consumer), state, h("div", { class: "case-text" }, sentence, related, response, result), h("div", { class: "buttons" }, again)),
       update(/** @type {Reader & {stored: boolean, erased: boolean}} */ now) {
         const says = describe(now, now.erased);
         setText(state, says.word);
         setAttribute(state, "class", `tag ${says.tone}`);
         setText(sentence, says.sentence);
-        const { behind, retriedTo } = now;
-        if (linked !== `${behind} ${retriedTo}`) {
-          linked = `${behind} ${retriedTo}`;
+        isDeadLetter = now.state === "dead-letter";
+
+        const { behind, blockedBy, retriedTo } = now;
+        if (linked !== `${behind} ${blockedBy} ${retriedTo}`) {
+          linked = `${behind} ${blockedBy} ${retriedTo}`;
           replace(related,
-            behind !== undefined && [" It is waiting behind ", link(`offset ${count(behind)}`, "story", topic, partition, behind), ", which has the same key."],
+            behind !== undefined && [" It is waiting behind ", storyLink(behind), ", which has the same key."],
+            blockedBy !== undefined && [" The push is blocked by ", storyLink(blockedBy), ", which keeps failing."],
             retriedTo !== undefined && [" It was copied to the retry topic ", link(h("code", null, retriedTo), "topics", retriedTo), ", which shows whether a worker has processed it."]);
         }
-        setText(answer, (now.attempt !== null && now.stored ? now.attempt.answer : now.letter?.answer) ?? "");
+
+        // The server keeps attempts only in memory, so after a restart only the dead letter has a response.
+        const attempt = now.stored ? now.attempt : null;
+        setText(answerLabel, attempt === null ? "The response that made it a dead letter: " : "The last response: ");
+        setText(answer, (attempt ?? now.letter)?.answer ?? "");
+        response.hidden = answer.textContent === "";
+
         // The server can send a trimmed record from its dead letter.
-        again.hidden = !admin || !now.push || now.filtered || now.erased || ["waiting", "failing"].includes(now.state) || (!now.stored && now.letter === null);
+        const isGone = now.erased || (!now.stored && (now.letter === null || now.letter.erased === true));
+        again.hidden = !admin || !now.push || now.filtered || isGone || ["waiting", "failing"].includes(now.state);
       },
     };
+  }
+
+  function storyLink(/** @type {number} */ otherOffset) {
+    return link(`offset ${count(otherOffset)}`, "story", topic, partition, otherOffset);
   }
 
   async function erase() {
@@ -121,11 +139,13 @@ export function story(topic, position, name, changed) {
     if (!now.stored || isAnotherRecord) {
       replace(content);
       event = "";
-      report.querySelector("samp")?.remove(); // the answer to a resend may quote the record
+      for (const answer of list.querySelectorAll(".case-result samp")) {
+        answer.remove(); // the answer to a resend may quote the record
+      }
     }
     if (now.stored && content.childElementCount === 0) {
       // JSON.parse would round large numbers in values, so they come in base64.
-      const page = await get(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
+      const page = await getRecords(`${at}/records${query({ offset, limit: 1, values: "base64" })}`, signal);
       cursor = page.cursor;
       const [stored] = page.records;
       if (stored?.offset === offset) {
@@ -177,11 +197,11 @@ export function describe(reader, erased) {
       if (reader.outcome !== "delivered") { // the row names the retry topic, if it is known
         return says("", reader.retriedTo === undefined ? `${givenUp} It was copied to a retry topic.` : givenUp);
       }
-      return says("good", givenUp + (last || " The target has since accepted it."));
+      return says("good", givenUp + (delivered ? last : ` The target has since accepted it.${last}`));
     case "dismissed":
       return says("", `${givenUp} Dismissed without being resent.${delivered ? last : ""}`);
     default:
-      return says(...passed(reader, last));
+      return says(...passed(reader, last, delivered));
   }
 }
 
@@ -189,12 +209,13 @@ export function describe(reader, erased) {
  * Returns the tone and the sentence for a record that a consumer has passed.
  * @param {Reader} reader
  * @param {string} last tells of the last attempt, if one is known
+ * @param {boolean} wasAccepted whether that attempt has succeeded
  * @returns {[string, string]}
  */
-function passed({ outcome: how }, last) {
+function passed({ outcome: how }, last, wasAccepted) {
   switch (how) {
     case "delivered":
-      return ["good", last || "The target has accepted it."];
+      return ["good", wasAccepted ? last : `The target has accepted it.${last}`];
     case "handled":
       return ["good", "A worker has processed and committed it."];
     case "skipped":

@@ -8,24 +8,35 @@ import { setName, wrappableName } from "./names.js";
 import { serverNow } from "./server-clock.js";
 import { savedField, savedState, saveState } from "./view-state.js";
 
+const goneCodes = ["unknown-topic", "unknown-partition", "unknown-consumer"];
+
 /**
  * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
  * seconds, and on refresh(), and shows its error. above are the links of the breadcrumbs.
  *
  * Sentences such as "There is no topic yet" have the class none. They are hidden unless the last load has succeeded.
+ * With isAboutTopic, the view shows only the error once its topic, partition or consumer is gone.
  */
-export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2 }, ...content) {
+export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2, isAboutTopic = false }, ...content) {
   const trouble = h("div");
   const heading = h("h1", { tabindex: "-1" }, wrappableName(title));
   const element = h("div", { class: "view", "data-unsure": load !== undefined },
     above.length > 0 && h("p", { class: "crumbs small" }, above.map((link) => [link, " / "])), heading, trouble, content);
+  /** @type {ChildNode[]} the content, while it is not in the document */
+  const removed = [];
   const poll = load && repeat(seconds, async (signal) => {
     await load(signal);
     replace(trouble);
+    element.append(...removed.splice(0));
     setAttribute(element, "data-unsure", false);
   }, (error) => {
     setAttribute(element, "data-unsure", true);
     showFailure(trouble, error);
+    if (isAboutTopic && goneCodes.includes(error.code)) {
+      while (trouble.nextSibling !== null) {
+        removed.push(element.removeChild(trouble.nextSibling));
+      }
+    }
   });
   return {
     title, element, refresh: poll?.now, close: poll?.close,

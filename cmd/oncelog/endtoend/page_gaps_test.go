@@ -1,0 +1,125 @@
+package endtoend
+
+import (
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/producer"
+)
+
+// wantHealthCheck waits until GET /findings?check=true has a status.
+func (p *page) wantHealthCheck(status int) {
+	p.tb.Helper()
+	eventually(p.tb, func() error {
+		got := eval[int](p, `fetch("findings?check=true").then((r) => r.status)`)
+		return errorUnless(got == status, "the health check gets %d, want %d", got, status)
+	})
+}
+
+func TestPageNamesTheBatchesThatWereRefusedBehindATooLargeOne(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{MaxBatchBytes: new(int64(16 << 10))})
+	s, large := g.newManualProducer("orders", 0), strconv.Quote(incompressibleText(1, 40_000))
+	s.mustSend(0, 0, paidOrderJSON, paidOrderJSON, paidOrderJSON)
+	_, err := s.send(0, 3, large)
+	wantErrorCode(t, err, producer.CodeTooLarge)
+	for seq := int64(4); seq <= 7; seq++ {
+		s.wantRefused(producer.CodeOutOfOrderSequence, 0, seq, paidOrderJSON)
+	}
+
+	g.oncelog("topic", "update", "orders", "--max-batch-bytes", "1MiB")
+	eventually(t, func() error { // a broker gets the new limit a moment later
+		_, err := s.send(0, 3, large)
+		return err
+	})
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.waitForText(".urgent", "sequences 4 to 7 are missing.")
+	p.wantHealthCheck(http.StatusServiceUnavailable)
+
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
+	p.waitForText(".sequences .gap-sentence", "sequences 4 to 7 are missing.")
+	p.waitForText(".blocks .refused", "4–7")
+	p.checkAppearance("producer-owes")
+
+	s.mustSend(0, 4, paidOrderJSON, paidOrderJSON, paidOrderJSON, paidOrderJSON)
+	p.wantHealthCheck(http.StatusOK)
+	p.waitForText(".blocks .next", "8")
+}
+
+func TestPageShowsEveryBatchThatAProducerOwes(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, paidOrderJSON)
+	for _, seq := range []int64{6, 2, 3} {
+		s.wantRefused(producer.CodeOutOfOrderSequence, 0, seq, paidOrderJSON)
+	}
+
+	p := openPage(t, g)
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
+
+	p.waitForText(".blocks", "refused")
+	got, want := p.texts(".blocks li:not(.stored)"), []string{"1missing", "2–3refused", "4–5missing", "6refused"}
+	if !slices.Equal(got, want) {
+		t.Errorf("the page shows the sequences %q, want %q", got, want)
+	}
+}
+
+func TestPageCannotTellWhetherANewEpochHasTheRefusedRecords(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, paidOrderJSON)
+	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 2, paidOrderJSON, paidOrderJSON)
+	s.mustSend(0, 1, paidOrderJSON)
+
+	s.mustSend(1, 0, paidOrderJSON)
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.waitForText("#sentence", "Ready, but records may be missing.")
+	p.waitForText(`[aria-label="Recent events"]`, "the refused records of sequences 2 to 3 may be missing.")
+	p.wantHealthCheck(http.StatusOK)
+	p.checkAppearance("new-epoch")
+}
+
+func TestPageSaysThatAProducerWithAGapHasExpired(t *testing.T) {
+	skipPageTestOnKafka(t, "expires no producers")
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, paidOrderJSON)
+	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	g.oncelog("producers", "expire", s.id(), "--topic", "orders", "--partition", "0")
+
+	p := openPage(t, g)
+	p.visit("#/producers", "Producers – oncelog")
+	p.waitForText(`[data-column="newest"] .tag`, "expired")
+	p.wantNoMainText("nothing stored")
+
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
+	p.waitForText(`[data-fact="Expires"]`, "has expired")
+}
+
+func TestPageFindsProducersByPartOfAnID(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	stored, refused := g.newManualProducer("orders", 0), g.newManualProducer("orders", 0)
+	stored.mustSend(0, 0, paidOrderJSON)
+	refused.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	p := openPage(t, g)
+	p.visit("#/producers", "Producers – oncelog")
+
+	for _, s := range []*manualProducer{stored, refused} {
+		p.fill("#filter-producer", "nobody")
+		p.waitForMainText("There are no producers to show.")
+
+		p.fill("#filter-producer", s.id()[len(s.id())/2:])
+		p.waitUntil(`document.querySelector('tbody a[href="#/producers/` + s.id() + `"]')`)
+	}
+}
