@@ -2,6 +2,7 @@ package producer_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -18,7 +19,9 @@ import (
 
 // refusingOldRetries returns a transport that refuses a retry once its age has reached maxAge, and counts the requests
 // that have an age.
-func (w *world) refusingOldRetries(maxAge time.Duration) (_ producer.Option, withAge *atomic.Int64) {
+func (w *world) refusingOldRetries(
+	maxAge time.Duration, outcome openapi.Outcome,
+) (_ producer.Option, withAge *atomic.Int64) {
 	withAge = new(atomic.Int64)
 	return producer.WithTransport(roundTrip(func(r *http.Request) (*http.Response, error) {
 		age, err := strconv.ParseInt(r.Header.Get("Oncelog-Retry-Age"), 10, 64)
@@ -32,14 +35,14 @@ func (w *world) refusingOldRetries(maxAge time.Duration) (_ producer.Option, wit
 		refusal := httptest.NewRecorder()
 		refusal.Header().Set("Content-Type", openapi.ProblemContentType)
 		refusal.WriteHeader(http.StatusConflict)
-		_, _ = refusal.Write([]byte(`{"code":"producer-expired","outcome":"not-applied","lastEpoch":0,"lastSeq":null}`))
+		fmt.Fprintf(refusal, `{"code":"producer-expired","outcome":%q,"lastEpoch":0,"lastSeq":null}`, outcome)
 		return refusal.Result(), nil
 	})), withAge
 }
 
 func TestOldRetryOfAFirstBatchFailsInsteadOfBeingStoredAgain(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		transport, withAge := w.refusingOldRetries(10 * time.Second)
+		transport, withAge := w.refusingOldRetries(10*time.Second, openapi.Unknown)
 		p := w.producer(transport)
 		defer closeProducer(t, p)
 		w.setFaultsByOp(map[string]fault{"append": {loseResponse: true}})
@@ -58,7 +61,7 @@ func TestOldRetryOfAFirstBatchFailsInsteadOfBeingStoredAgain(t *testing.T) {
 
 func TestRetryAgeBeginsAgainWithNewSequenceNumbers(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		transport, withAge := w.refusingOldRetries(10 * time.Second)
+		transport, withAge := w.refusingOldRetries(10*time.Second, openapi.NotApplied)
 		p := w.producer(transport)
 		defer closeProducer(t, p)
 		w.setFaults(func(r request) fault { return fault{refuseConnection: r.Op == "append" && r.Epoch == 0} })
@@ -74,7 +77,7 @@ func TestRetryAgeBeginsAgainWithNewSequenceNumbers(t *testing.T) {
 
 func TestOnlyRetriesOfAFirstBatchHaveAnAge(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
-		transport, withAge := w.refusingOldRetries(0)
+		transport, withAge := w.refusingOldRetries(0, openapi.Unknown)
 		p := w.producer(transport)
 		defer closeProducer(t, p)
 		wantOffset(t, p.Send(t.Context(), rec("a")), 0, false)

@@ -72,6 +72,9 @@ func classify(e *Error) errorClass {
 	case e.Status == http.StatusRequestEntityTooLarge && e.Err == nil:
 		// A 413 counts only if the whole response arrived. The status of a truncated response proves nothing.
 		return batchTooLarge
+	case e.FromServer && e.Code == CodeProducerExpired:
+		// The outcome is unknown if a gateway cannot tell whether an earlier attempt was stored. No retry would change that.
+		return producerExpired
 	case !e.FromServer, e.Outcome != openapi.NotApplied:
 		return unknown
 	}
@@ -79,8 +82,6 @@ func classify(e *Error) errorClass {
 	switch e.Code {
 	case CodeOutOfOrderSequence:
 		return outOfOrder
-	case CodeProducerExpired:
-		return producerExpired
 	case CodeUnknownProducerID:
 		return unknownProducerID
 	case CodeSequenceReused, CodeSequenceOverlap:
