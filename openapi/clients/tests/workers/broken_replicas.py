@@ -1,4 +1,4 @@
-"""A program whose handler has never succeeded offers its leases to other programs while its records wait for a retry."""
+"""A program whose handler has never succeeded offers its leases to others while its records wait for a retry."""
 
 import asyncio
 import re

@@ -1734,7 +1734,7 @@ export interface components {
             nextOffset?: number;
             /**
              * Format: int64
-             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
+             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer, and so does a commit without a number. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
              */
             offer?: number;
             /**
@@ -4708,7 +4708,7 @@ export interface components {
             nextOffset: number;
             /**
              * Format: int64
-             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
+             * @description An odd number offers the lease to other programs, whose claims may then take it over. The next even number withdraws the offer, and so does a commit without a number. Only the lease's highest number counts. Process no records from sending an offer until its withdrawal has succeeded. Requires the `offers` capability.
              */
             offer?: number;
             /**
@@ -5912,7 +5912,7 @@ export interface operations {
                 topic?: string;
                 /** @description Only this producer */
                 pid?: number;
-                /** @description Only producers whose names contain this string, ignoring case, or whose ID equals it */
+                /** @description Only producers whose IDs or names contain this string, ignoring case */
                 search?: string;
                 /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started */
                 state?: "active" | "idle" | "refused";
