@@ -114,6 +114,9 @@ func (p *page) watch(event any) {
 		if strings.Contains(e.Entry.Text, "status of 404") && slices.Contains([]string{"source", "push"}, path.Base(e.Entry.URL)) {
 			return // the page learns from a 404 that there is no source or push
 		}
+		if isPageOnKafka() && strings.Contains(e.Entry.Text, "status of 501") {
+			return // the page learns from a 501 what a gateway lacks
+		}
 		if e.Entry.Level == log.EntryLevelError || e.Entry.Level == log.EntryLevelWarning {
 			p.addFault("log: %s %s", e.Entry.Text, e.Entry.URL)
 		}

@@ -102,17 +102,17 @@ func (p *page) wantInView(selector, words string) {
 }
 
 func TestPageShowsAResultBesideItsRow(t *testing.T) {
-	g, p, target := openDeadLetters(t, 40)
+	g, p, target := openDeadLetters(t, 15)
 	target.respond(http.StatusUnprocessableEntity)
-	p.clickButton(letterRow(35), "Resend")
-	p.wantInView(letterRow(35)+" .note", "has failed again (422)")
+	p.clickButton(letterRow(12), "Resend")
+	p.wantInView(letterRow(12)+" .note", "has failed again (422)")
 	p.pointAt("h1")
 	p.checkAppearance("letter-result")
 
 	p.allowFailedRequests.Store(true)
 	g.kill()
-	p.clickButton(letterRow(38), "Dismiss")
-	p.wantInView(letterRow(38)+" .note", "the request got no response")
+	p.clickButton(letterRow(14), "Dismiss")
+	p.wantInView(letterRow(14)+" .note", "the request got no response")
 	g.start()
 }
 
