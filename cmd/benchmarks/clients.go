@@ -11,6 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -64,7 +65,31 @@ func connectOncelog(ctx context.Context, address string, partitions int) (client
 	if err == nil {
 		_, _, err = p.Client().PutTopic(ctx, topic, openapi.PutTopicRequest{Partitions: &partitions})
 	}
+	if err == nil {
+		err = disableSyncing(ctx, topic)
+	}
 	return oncelogClient{p, urls}, err
+}
+
+// disableSyncing gives a topic that a gateway has created the settings of the topics that it is compared with. A gateway
+// makes its topics sync if there is only one broker. Any other server's topic is not on Kafka, and stays as it is.
+func disableSyncing(ctx context.Context, name string) error {
+	if *kafka == "" {
+		return nil
+	}
+
+	c, err := kgo.NewClient(kgo.SeedBrokers(*kafka))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+
+	change := []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: "flush.messages"}}
+	responses, err := kadm.NewClient(c).AlterTopicConfigs(ctx, change, name)
+	if err != nil || errors.Is(responses[0].Err, kerr.UnknownTopicOrPartition) {
+		return err
+	}
+	return responses[0].Err
 }
 
 func (c oncelogClient) produceSync(ctx context.Context, _ int, value []byte) error {

@@ -115,7 +115,10 @@ func (t *liveTurn) createTopics(ctx context.Context) (err error) {
 	own, _ := connected.(oncelogClient)
 	t.producer = own
 	_, _, err = own.Client().PutTopic(ctx, topic+resultsSuffix, openapi.PutTopicRequest{})
-	return err
+	if err != nil {
+		return err
+	}
+	return disableSyncing(ctx, topic+resultsSuffix)
 }
 
 func (t *liveTurn) deleteTopics(ctx context.Context) (err error) {
