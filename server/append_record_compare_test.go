@@ -161,12 +161,25 @@ func TestOneRuleWhereverTheKeyComesFrom(t *testing.T) {
 	}
 }
 
-func TestOneRuleForFormsAndLinesWithOneKey(t *testing.T) {
+func TestOneRuleForOtherKindsOfBodies(t *testing.T) {
 	t.Parallel()
+	const cloudEvents = "Content-Type: application/cloudevents+json; charset=utf-8"
 	for name, send := range map[string]sender{
 		"multipart": func(e *env, attempt int, price, query string) *response {
 			body, contentType := multipartForm(fmt.Sprint("boundary-", attempt), price)
 			return e.do("POST", "/topics/t/records?idempotencyKeyFrom=form:id"+query, body, contentType)
+		},
+		"CloudEvents": func(e *env, attempt int, price, query string) *response {
+			body := []string{`{"id":1,"price":` + price + `}`, `{"price": ` + price + `, "id": 1}`}[attempt%2]
+			return e.do("POST", "/topics/t/records?idempotencyKeyFrom=body:/id"+query, body, cloudEvents)
+		},
+		"each CloudEvent": func(e *env, attempt int, price, query string) *response {
+			body := []string{`{"id":1,"price":` + price + `}`, `{"price": ` + price + `, "id": 1}`}[attempt%2]
+			return e.do("POST", keyPerRecordPath+query, body, cloudEvents)
+		},
+		"byte order mark": func(e *env, attempt int, price, query string) *response {
+			body := []string{"", "\ufeff"}[attempt%2] + `{"id":1,"price":` + price + `}`
+			return e.doJSON("POST", "/topics/t/records?idempotencyKeyFrom=body:/id"+query, body)
 		},
 		"lines": func(e *env, attempt int, price, query string) *response {
 			body := []string{"{\"a\":1}\n{\"price\":" + price + "}\n", "{\"a\": 1}\r\n{\"price\": " + price + "}"}[attempt%2]

@@ -50,10 +50,7 @@ func (c recordComparison) sameRecords(b *batch.Batch, stored []*kgo.Record, offs
 func (c recordComparison) sameRecord(mine *batch.Record, stored *kgo.Record) bool {
 	var theirs batch.Record
 	fromKafkaRecord(&theirs, stored, time.Time{})
-	bothJSON := mine.ValueForm == batch.FormJSON && theirs.ValueForm == batch.FormJSON
-	sameValue := sameBytes(mine.Value, theirs.Value) || bothJSON && repeat.SameJSON(mine.Value, theirs.Value) ||
-		repeat.SameForm(mine, &theirs)
-	if !sameValue || !sameBytes(mine.Key, theirs.Key) {
+	if !sameBytes(mine.Key, theirs.Key) || !repeat.SameValue(mine, &theirs) {
 		return false
 	}
 
