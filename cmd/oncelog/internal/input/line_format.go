@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"unicode/utf8"
 
 	"github.com/oncelog/oncelog/producer"
@@ -36,9 +37,17 @@ func initialLineFormat(o Options) lineFormat {
 	return undecidedLines
 }
 
+// emptyLogLine matches a log's prefix without a message, such as "[0] ". That is valid JSON, but no encoder ends an array
+// with a space.
+var emptyLogLine = regexp.MustCompile(`^\[[\d.]+\] $`)
+
 // applyLineFormat sets the format of r's value, or returns an error if the value contradicts the input's format.
 // isStorableJSON is the result of [isJSON] for the value. The caller prefixes the error with a position.
 func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
+	if rd.lineFormat == undecidedLines && emptyLogLine.Match(r.Value) {
+		rd.lineFormat = inferredTextLines
+	}
+
 	if err := rd.checkLineFormat(bytes.TrimSpace(r.Value), isStorableJSON); err != nil {
 		if !rd.isStored() {
 			return err

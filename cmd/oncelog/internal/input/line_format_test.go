@@ -39,6 +39,8 @@ func TestFirstLineDecidesTheFormat(t *testing.T) {
 		{Options{}, "[17] started\n4\n", "tt"},
 		{Options{}, "\n{}\n\n[1]\n2\nnull\n", "jjjt"},
 		{Options{}, "[0] [nodemon] starting\n4\n", "tt"},
+		{Options{}, "[0] \n[0] > app@1.0.0 dev\n", "tt"},
+		{Options{}, "[0]\n[1]\n", "jj"},
 		{Options{}, "[1767348000.123] [INFO]\n4\n", "tt"},
 		{Options{}, "[17][4] started\n4\n", "tt"},
 		{Options{}, "[0] {\"level\":30}\n4\n", "tt"},

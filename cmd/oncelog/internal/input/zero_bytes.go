@@ -20,9 +20,11 @@ var zeroRun = []byte("\x00\x00\x00\x00")
 var (
 	// textWithZeroRuns matches a line that has zeros only in runs, and none of the low bytes that binary files have.
 	textWithZeroRuns = regexp.MustCompile(`^(?:[^\x00-\x08]|\x00{4,})*$`)
-	// utf16Line matches a line without its LF that has four ASCII characters in UTF-16, or has nothing else, or ends
-	// with the CR of UTF-16.
-	utf16Line = regexp.MustCompile(`(?:[ -~]\x00){4}|^\x00?(?:[ -~]\x00)+$|\r\x00$`)
+	// utf16Line matches a line without its LF that has only ASCII characters in UTF-16, or ends with the CR of UTF-16.
+	utf16Line = regexp.MustCompile(`^\x00?(?:[ -~]\x00)+$|\r\x00$`)
+	// utf16Word matches four ASCII characters in UTF-16. A line that has them after a plainStart only quotes UTF-16.
+	utf16Word  = regexp.MustCompile(`(?:[ -~]\x00){4}`)
+	plainStart = regexp.MustCompile(`^[ -~]{4}`)
 )
 
 func hasZero(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
@@ -32,7 +34,10 @@ func withoutZeros(text []byte) []byte { return bytes.ReplaceAll(text, []byte{0},
 // isUTF16 reports whether a line is in UTF-16, of either byte order.
 func isUTF16(line []byte) bool {
 	hasMark := bytes.HasPrefix(line, []byte("\xff\xfe")) || bytes.HasPrefix(line, []byte("\xfe\xff"))
-	return hasMark || hasZero(line) && utf16Line.Match(line)
+	if hasMark || !hasZero(line) {
+		return hasMark
+	}
+	return utf16Line.Match(line) || utf16Word.Match(line) && !plainStart.Match(line)
 }
 
 // handleZeroRun returns a line as it is to be stored. A run of zeros stays, so that the line equals the one that an

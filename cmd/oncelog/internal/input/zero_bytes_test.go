@@ -105,9 +105,10 @@ func TestRunOfZerosDoesNotStopTheInput(t *testing.T) {
 
 func TestLoneZerosAreNotUTF16(t *testing.T) {
 	t.Parallel()
-	input := strings.Repeat("first\n", 1000) + "ls\x00-l\x00a\x00b\x00\nstring of C\x00\n\x00next\n"
-	if got, err := readValues(Options{}, input); len(got) != 1003 || err != nil {
-		t.Errorf("got %d records, %v; want 1003", len(got), err)
+	input := strings.Repeat("first\n", 1000) + "ls\x00-l\x00a\x00b\x00\nstring of C\x00\n\x00next\n" +
+		"login failed for a\x00d\x00m\x00i\x00n\x00\n"
+	if got, err := readValues(Options{}, input); len(got) != 1004 || err != nil {
+		t.Errorf("got %d records, %v; want 1004", len(got), err)
 	}
 }
 
