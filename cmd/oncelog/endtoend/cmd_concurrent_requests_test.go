@@ -130,8 +130,8 @@ func TestImportSpreadsItsLines(t *testing.T) {
 		stored int // the lines before this one are stored, and no others
 	}{
 		"plain":    {string(kibLine(60)), exitOK, lines},
-		"repeated": {`{"id":"59","customer":"another"}`, exitOK, lines},
-		"escaped":  {`{"id":"5\u0039","customer":"another"}`, exitOK, lines},
+		"repeated": {`{"id":"59","customer":"another"}`, exitFailure, lines},
+		"escaped":  {`{"id":"5\u0039","customer":"another"}`, exitFailure, lines},
 		"no-id":    {`{"customer":"another"}`, exitFailure, 60},
 		"no-json":  {`{"id":60,"customer":"another",`, exitFailure, 60},
 	} {
