@@ -166,6 +166,15 @@ class HandlerTest(Case):
 
         self.assertEqual((self.committed(), self.values(self.dead)), ([(3, "")], [0, -1, -2, 0]))
 
+    def test_wrong_arguments_within_a_wrapped_transform_fail_only_their_record(self):
+        def to_invoice(record):
+            return record.value or (lambda shop: shop)("north", shop="south")
+
+        adapter = functools.wraps(to_invoice)(lambda record, tx: tx.send(self.dead, to_invoice(record)))
+        self.run_worker(adapter, False, TRANSFORM)
+
+        self.assertEqual((self.committed(), self.values(self.dead)), ([(3, "")], [0, 1, 2]))
+
     def test_idempotency_key_of_a_result_stops_the_worker(self):
         def send_once(record, tx):
             tx.send(self.dead, record.value, idempotency_key="invoice")

@@ -97,6 +97,15 @@ class RecreatedTopicTest(StoppedClockCase):
 
             self.assertEqual(got, [partition_of(key, partitions) for key in KEYS])
 
+    def test_send_follows_an_append_to_added_partitions(self):
+        topic = self.topic(partitions=1)
+        send(self.log, topic, KEY_OF_LAST_PARTITION)
+        self.http.patch(f"/topics/{topic}", json={"partitions": 3}).raise_for_status()
+
+        got = [write(self.log, topic, KEY_OF_LAST_PARTITION).partition for write in (append, send, transact)]
+
+        self.assertEqual(got, [2, 2, 2])
+
     def test_write_to_a_deleted_topic_drops_its_count(self):
         topic, log = self.topic(partitions=3), self.client(self.server.url)
         self.assert_spread_over(3, log, topic)

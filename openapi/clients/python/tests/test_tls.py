@@ -112,6 +112,14 @@ class TlsTest(TlsCase, Program):
         for log in self.log, self.client(other_name, verify=self.certificate):
             self.assert_fails_for_good(log)
 
+    def test_context_can_turn_the_check_of_the_name_off(self):
+        context = ssl.create_default_context(cafile=self.certificate)
+        context.check_hostname = False
+
+        log = self.client(self.server.url.replace("127.0.0.1", "localhost"), verify=context)
+
+        self.assertIsInstance(log.list_topics(), list)
+
     def test_variable_names_the_certificates_unless_trust_env_is_false(self):
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.certificate)):
             self.client(self.server.url).list_topics()

@@ -42,6 +42,7 @@ class AsyncAppends:
         if waiter.error:
             raise waiter.error
         assert append.ack
+        self._topics.note_append(append.record.topic, append.partition, append.ack)
         return append.ack
 
     def wait(self) -> None:

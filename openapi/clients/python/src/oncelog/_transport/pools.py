@@ -36,7 +36,9 @@ def pool_factory(
     if proxy and proxy.scheme == "https":
         settings["proxy_ssl_context"] = _tls_context(True, None, trust_env)
     if server.scheme == "https":
-        settings["ssl_context"] = _tls_context(verify, cert, trust_env)
+        context = settings["ssl_context"] = _tls_context(verify, cert, trust_env)
+        if not context.check_hostname:
+            settings["assert_hostname"] = False  # urllib3 would check the name by itself
     new_manager = partial(_manager_for(proxy), **settings)
 
     def new_pool() -> HTTPConnectionPool:
