@@ -342,6 +342,7 @@ describe("what a handler returns", () => {
     ["transform", "an object after a send through a rest parameter", ({ value }, ...[tx]) => (value === 1 ? tx.send("out", value) : { value })],
     ["transform", "an object before a send through a rest parameter", ({ value }, ...rest) => (value === 2 ? rest[0].send("out", value) : { value })],
     ["transform", "an object before a send through an optional parameter", ({ value }, tx = slip(null)) => (value === 2 ? tx.send("out", value) : { value })],
+    ["transform", "a status, with a comment among its parameters", (_record /* the input */, _tx = slip(null)) => "skipped"],
     ["transform", "false for a skipped record", ({ value }, tx) => value === 2 && tx.send("out", value)],
     ["transform", "a count of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : count++)],
     ["transform", "a set of skipped records", ({ value }, tx) => (value === 2 ? tx.send("out", value) : skipped.add(value))],
@@ -363,6 +364,7 @@ describe("what a handler returns", () => {
     "returns an object without taking tx": ({ value }) => ({ value }),
     "returns a list of texts without taking tx": async ({ value }) => [`${value}`],
     "returns a number without taking tx": ({ value }) => Number(value) * 2,
+    "returns a field named arguments": (record) => ({ arguments: Object(record.value).arguments ?? "no arguments" }),
     "returns the rest of its record": ({ key: _key, ...rest }) => rest,
     "gives its result an idempotency key": ({ value }, tx) => tx.send("out", value, slip({ idempotencyKey: "a" })),
   };

@@ -3539,7 +3539,7 @@ export interface components {
             records: components["schemas"]["StoredRecord"][];
             /**
              * Format: int64
-             * @description How many dead letters an admin's search has left out without searching the response in them, because that was encrypted with another secret key. Absent if there are none.
+             * @description How many dead letters an admin's search has left out without searching the response in them, because that was encrypted with another secret key, or you are not an admin of the push's topic. Absent if there are none.
              */
             undecrypted?: number;
         };

@@ -28,10 +28,13 @@ function checkReturned(returned, subject) {
 }
 /** Matches the source of a function whose first parameter, a name or a destructured object, is followed by another. */
 const secondParameter = /^[^(=]*\(\s*([\w$]+|\{([^{}]|\{[^{}]*\})*\})\s*,\s*[^\s)]/;
+const commentsAndStrings = /\/\*[\s\S]*?\*\/|\/\/.*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'/g;
+/** Matches the variable `arguments`, but no property of that name. */
+const argumentsVariable = /(?:\.\.\.|[^.\w$])arguments\b(?!\s*:)/;
 /** Tells whether a handler takes only the record. Its `length` alone would not do, because that omits rest and optional parameters. */
 function lacksTransaction(handler) {
-    const source = Function.prototype.toString.call(handler);
-    return handler.length === 1 && !secondParameter.test(source) && !/\barguments\b/.test(source);
+    const source = Function.prototype.toString.call(handler).replace(commentsAndStrings, "");
+    return handler.length === 1 && !secondParameter.test(source) && !argumentsVariable.test(source);
 }
 /** Throws if a transform's handler that takes no transaction has returned something that looks like a result. */
 function refuseReturnedResult(returned, subject) {
