@@ -58,7 +58,7 @@ type RecordList struct {
 	// True if the topic is closed to appends and the read reached the end of the partition; otherwise absent.
 	Closed bool `json:"closed,omitzero"`
 	// How many dead letters an admin's search has left out without searching the response in them, because that was
-	// encrypted with another secret key. Absent if there are none.
+	// encrypted with another secret key, or you are not an admin of the push's topic. Absent if there are none.
 	Undecrypted int64 `json:"undecrypted,omitzero"`
 	// The cursor for the next read. It is sent in the Next-Cursor response header.
 	Cursor string `json:"-"`

@@ -121,6 +121,10 @@ func TestCopiedResponseStaysWithTheAdminsOfItsTopic(t *testing.T) {
 		}
 	}
 	e.get(search, e.root).wantStatus(200).wantBodyContains(failingTargetResponse)
+
+	// The search says what it has left out, so that erase does.
+	e.get("/topics/other-dead/partitions/0/records?contains=such+customer", tenant).
+		wantStatus(200).wantBodyContains(`"undecrypted":1`)
 }
 
 func TestResponseInPlainTextIsStillShown(t *testing.T) {

@@ -74,7 +74,7 @@ func (k *Key) responseForAdmin(l *letters.DeadLetter) string {
 
 // DecryptResponse replaces the encrypted response in the headers of a dead letter with its text, provided that isAdmin
 // is true for the topic of the push. It leaves other records as they are. It returns false if the record has a
-// response that was encrypted with another key.
+// response that stays encrypted, for that reason or because it has another key.
 func (k *Key) DecryptResponse(r *batch.Record, isAdmin func(topic string) bool) (ok bool) {
 	ok = true
 	for i := range r.Headers {
@@ -86,8 +86,9 @@ func (k *Key) DecryptResponse(r *batch.Record, isAdmin func(topic string) bool) 
 		topic, response, isDecrypted := k.decryptResponse(header.Value)
 		if isDecrypted && isAdmin(topic) {
 			header.Value = response
+		} else {
+			ok = false
 		}
-		ok = ok && isDecrypted
 	}
 	return ok
 }

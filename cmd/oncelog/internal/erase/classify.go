@@ -152,7 +152,7 @@ type Tally struct {
 	// Rulings counts the search results of each kind, such as true matches and matches inside a longer word.
 	Rulings [Matching + 1]int64
 	Samples []string
-	// Undecrypted counts the dead letters whose responses the server could not search, for lack of their secret key.
+	// Undecrypted counts the dead letters whose responses the server could not decrypt for this caller.
 	Undecrypted int64
 }
 
