@@ -49,7 +49,7 @@ func (e *env) postLines(query, body string, headers ...string) *response {
 func (r *response) wantRefusedLines(t testing.TB, pointers ...string) openapi.Problem {
 	t.Helper()
 	p := decodeBody[openapi.Problem](r.wantStatus(422))
-	expectEqual(t, "key-reused", string(p.Code))
+	expectEqual(t, "key-reused", p.Code)
 
 	var got []string
 	for _, e := range p.Errors {

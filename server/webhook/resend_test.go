@@ -52,6 +52,7 @@ func TestLetterThatIsDismissedWhileItsResendWaitsIsNotSent(t *testing.T) {
 }
 
 func TestLetterIsNotSentWhileAnotherResendDeliversIt(t *testing.T) {
+	t.Parallel()
 	for name, ifOpen := range map[string]bool{"of the dead letter": true, "of the record": false} {
 		t.Run(name, func(t *testing.T) {
 			withWebhookEnv(t, 1, func(w *webhookEnv) {

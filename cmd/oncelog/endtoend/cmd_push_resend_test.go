@@ -111,8 +111,8 @@ func TestResendAllWorksWithAServerThatCannotCheck(t *testing.T) {
 
 		w.Header().Set("Content-Type", "application/problem+json")
 		w.WriteHeader(http.StatusBadRequest)
-		io.WriteString(w, `{"status":400,"code":"malformed-request","retryable":false,"outcome":"not-applied",
-			"errors":[{"pointer":"/ifOpen","detail":"is not a known member"}]}`) //nolint:errcheck // the test reads it
+		_, _ = io.WriteString(w, `{"status":400,"code":"malformed-request","retryable":false,"outcome":"not-applied",
+			"errors":[{"pointer":"/ifOpen","detail":"is not a known member"}]}`)
 		return true
 	})
 
