@@ -1,11 +1,13 @@
 package endtoend
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"testing"
 
-	"github.com/oncelog/oncelog/producer"
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/oncelog/oncelog/store/storetest/testenv"
 	"github.com/oncelog/oncelog/store/storetest/testrun"
 )
@@ -82,17 +84,18 @@ func deleteKafkaTopicsAtEnd(t *testing.T, g *serverProcess) {
 		return
 	}
 
+	// The gateway may be stopped by then, or need a token, so Kafka's own client deletes the topics.
+	admin := kadm.NewClient(testCluster(t).client)
 	t.Cleanup(func() {
-		if !g.running() {
-			g.start()
+		if g.running() {
+			g.stop()
 		}
-		topics, err := g.client.Topics(context.Background(), producer.Page{})
-		must(t, err)
-		for _, topic := range topics.Items {
-			must(t, g.client.DeleteTopic(context.Background(), topic.Name))
-		}
-
-		g.stop()
 		g.removeDataDir() // it holds only tokens, so it would fail the check of a store
+
+		topics, err := admin.ListTopics(context.Background())
+		must(t, err)
+		delete(topics, "__oncelog-settings")
+		deleted, err := admin.DeleteTopics(context.Background(), topics.Names()...)
+		must(t, cmp.Or(err, deleted.Error()))
 	})
 }
