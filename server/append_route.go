@@ -17,28 +17,58 @@ func prefersPartitionByKey(r *http.Request) bool {
 	return preferHeaderContains(r, "partition", "by-key")
 }
 
-// routeByKey moves an append with an idempotency key to the partition of its key, and returns the text that it has
-// hashed. It returns nil for an append with an expected offset, because that offset belongs to the client's partition.
-func (s *Server) routeByKey(ctx context.Context, st store.Engine, a *store.Append, key *store.Key) []byte {
-	if a.ExpectedOffset != nil {
-		return nil
-	}
-
-	text := firstRecordKey(&a.Batch)
-	if text == nil {
-		text = []byte(key.Text)
+// routeByKey moves a single append with an idempotency key to the partition of its key.
+func (s *Server) routeByKey(ctx context.Context, st store.Engine, u *store.Unit) {
+	if !traits.Of(st).RemoteLookups {
+		a := &u.Appends[0]
+		moveToPartitionOfKey(a, u.Key, s.countPartitions(ctx, st, a.Partition.Topic))
+		return
 	}
 
 	// A gateway's engine routes the append itself, which saves the requests of a lookup.
-	if traits.Of(st).RemoteLookups {
-		return text
-	}
+	u.RouteBy = routingKey(&u.Appends[0], u.Key)
+}
 
-	// If the topic cannot be looked up, the commit reports why.
-	if t, err := s.resolveAppendTopic(ctx, st, store.Partition{Topic: a.Partition.Topic, Number: -1}); err == nil {
-		a.Partition.Number = batch.KeyPartition(text, t.Partitions)
+// routeItemsByKey is routeByKey for the items of POST /appends at the given indexes. Most are for one topic.
+func (s *Server) routeItemsByKey(
+	ctx context.Context, st store.Engine, items []store.Append, keys []store.Key, indexes []int,
+) {
+	topic, partitions := "", 0
+	for _, i := range indexes {
+		if name := items[i].Partition.Topic; name != topic {
+			topic, partitions = name, s.countPartitions(ctx, st, name)
+		}
+		moveToPartitionOfKey(&items[i], &keys[i], partitions)
 	}
-	return text
+}
+
+// countPartitions returns how many partitions an append will find in a topic. It returns 0 if the lookup fails, whose
+// error the commit then reports.
+func (s *Server) countPartitions(ctx context.Context, st store.Engine, topic string) int {
+	t, err := s.resolveAppendTopic(ctx, st, store.Partition{Topic: topic, Number: -1})
+	if err != nil {
+		return 0
+	}
+	return t.Partitions
+}
+
+// moveToPartitionOfKey leaves an append with an expected offset alone, because that belongs to the client's partition.
+func moveToPartitionOfKey(a *store.Append, key *store.Key, partitions int) {
+	switch {
+	case a.ExpectedOffset != nil || partitions == 0:
+	case partitions == 1:
+		a.Partition.Number = 0
+	default:
+		a.Partition.Number = batch.KeyPartition(routingKey(a, key), partitions)
+	}
+}
+
+// routingKey returns the text whose hash chooses the partition: the first record's key, or else the idempotency key.
+func routingKey(a *store.Append, key *store.Key) []byte {
+	if recordKey := firstRecordKey(&a.Batch); recordKey != nil {
+		return recordKey
+	}
+	return []byte(key.Text)
 }
 
 // firstRecordKey returns the key of a verified batch's first record, or nil if that has none.

@@ -96,7 +96,7 @@ func (s *unitSpy) CommitEach(ctx context.Context, units []store.Unit) ([]store.R
 func TestEngineLearnsWhatAnAppendWasRoutedBy(t *testing.T) {
 	t.Parallel()
 	spy := &unitSpy{Engine: memory.Open(memory.Options{})}
-	e := newEnvWithStore(t, spy)
+	e := newEnvWithStore(t, storetest.Gateway{Engine: spy})
 	e.createTopic("t")
 
 	for i, c := range []struct{ path, body, want string }{
