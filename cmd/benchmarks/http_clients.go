@@ -109,7 +109,7 @@ func (p appendProtocol) connect(ctx context.Context, address string, _ int) (cli
 			}
 		}
 	}
-	return h, nil
+	return h, disableSyncing(ctx, topic)
 }
 
 // ownsResource reports whether c creates and deletes its topic or stream. The first caller owns a shared one.
