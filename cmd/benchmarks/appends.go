@@ -21,7 +21,7 @@ var appendScenarios = []keyedScenario{
 	{"typescript", "local", "append-1", 1},
 }
 
-// compareAppends compares each client's append with its send, with the release, and with a broker that syncs.
+// compareAppends starts only the servers that [compareAppendScenarios] needs, and runs it.
 func compareAppends(ctx context.Context, wanted *regexp.Regexp) error {
 	running := newServerProcesses(ctx, *dir)
 	defer running.stop()
@@ -34,9 +34,14 @@ func compareAppends(ctx context.Context, wanted *regexp.Regexp) error {
 
 	setups := addressesBySetup{"local": {
 		oncelogName:     current.address,
-		sendName:        current.address,
 		releaseName:     previous.address,
 		kafkaSyncedName: *kafkaSynced,
 	}}
+	return compareAppendScenarios(ctx, wanted, setups)
+}
+
+// compareAppendScenarios compares each client's append with its send, with the release, and with a broker that syncs.
+func compareAppendScenarios(ctx context.Context, wanted *regexp.Regexp, setups addressesBySetup) error {
+	setups["local"][sendName] = setups["local"][oncelogName]
 	return measureKeyedScenarios(ctx, appendScenarios, wanted, setups, sendName, releaseName, kafkaSyncedName)
 }
