@@ -57,7 +57,7 @@ func TestPageAnnouncesOnlyChangesOfState(t *testing.T) {
 
 	g.kill()
 	p.waitForText("#sentence", "The server is not responding.")
-	p.waitUntil(`said.includes("The server is not responding.") && document.querySelectorAll('[role="alert"]').length === 2`) // the view's and the records'
+	p.waitUntil(`said.includes("The server is not responding.") && document.querySelectorAll('main [role="alert"]').length === 2`) // the view's and the records'
 	eval[chromedp.Void](p,
 		`{ said.length = 0; window.reads = 0; const real = fetch; window.fetch = (url, options) => { reads += url.includes("/records?"); return real(url, options); }; }`)
 	p.waitUntil(`reads >= 3`)

@@ -189,6 +189,7 @@ func (g *serverProcess) metrics() map[string]int64 {
 // The page notices that the server is gone, reconnects after the restart, and begins its counts again. It resumes
 // the event stream from the last event, so a broken connection loses nothing. A gap that was open stays open.
 func TestPageReconnectsAfterRestart(t *testing.T) {
+	skipPageTestOnKafka(t, "forgets its gaps at a restart")
 	g := newPageServer(t)
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	p := openPage(t, g)
