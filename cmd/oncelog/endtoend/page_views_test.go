@@ -84,12 +84,17 @@ func TestPageViews(t *testing.T) {
 
 	sender := g.newManualProducer("orders", 0)
 	sender.mustSend(0, 0, paidOrderJSON)
+	sequences := ".blocks .stored"
+	if isPageOnKafka() {
+		sequences = ".blocks" // Kafka reveals only a producer's last sequence number, and not its batches
+	}
+
 	for _, v := range []struct{ hash, title, shows string }{
 		{"#/topics", "Topics", `[data-column="name"]`},
 		{"#/topics/orders", "orders", `.records li`},
 		{"#/topics/orders/1", "orders/1", ".records li"},
 		{"#/producers", "Producers", `[data-column="pid"]`},
-		{"#/producers/" + sender.id(), "Producer " + sender.id(), ".blocks .stored"},
+		{"#/producers/" + sender.id(), "Producer " + sender.id(), sequences},
 		{"#/try", "Try it", "#try-again"},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
