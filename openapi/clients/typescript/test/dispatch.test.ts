@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { gzipSync } from "node:zlib";
 import { Client } from "oncelog";
 import { dispatch, dispatcherBehindFetch } from "../src/transport/dispatch.js";
 import { harness, quiet, startProxy, stoppable, upTo } from "./harness.js";
@@ -110,6 +111,22 @@ test("a response may come in pieces, after an informational one", async (t) => {
   const { answer, text } = await dispatch(dispatcherBehindFetch() ?? assert.fail(), `${url}/`, { method: "POST", headers: {} }, { extraMs: 0, signal: undefined });
 
   assert.deepEqual([answer.status, answer.headers.get("Retry-After"), answer.headers.get("Other"), text], [429, "7", null, "Zoë"]);
+});
+
+test("a write reads a response that a proxy has compressed without being asked", async (t) => {
+  const compressed = gzipSync('{"partitions":1,"baseOffset":7}');
+  const url = await listen(t, (_, response) => response.writeHead(200, { "Content-Encoding": "gzip" }).end(compressed));
+
+  assert.equal((await new Client(url, { giveUpAfter: 0 }).append("t", 1)).offset, 7);
+});
+
+test("a compressed response may be empty, but not damaged", async (t) => {
+  const damaged = gzipSync("Zoë").subarray(0, 12);
+  const url = await listen(t, (request, response) => response.writeHead(200, { "Content-Encoding": "gzip" }).end(request.url === "/empty" ? "" : damaged));
+  const post = (path: string) => dispatch(dispatcherBehindFetch() ?? assert.fail(), url + path, { method: "POST", headers: {} }, { extraMs: 0, signal: undefined });
+
+  assert.equal((await post("/empty")).text, "");
+  await assert.rejects(post("/damaged"), /the request has failed/);
 });
 
 test("a request that is aborted while it connects is never sent", async (t) => {

@@ -76,7 +76,12 @@ class PendingResponse {
     }
     onEnd() {
         this.#cleanUp();
-        this.#resolve({ answer: this.#answer, text: Buffer.concat(this.#chunks).toString() });
+        const [answer, body] = [this.#answer, Buffer.concat(this.#chunks)];
+        // A proxy may compress the response although the request has asked it not to.
+        const isCompressed = body.length > 0 && answer.headers.get("Content-Encoding") === "gzip";
+        if (!isCompressed)
+            return this.#resolve({ answer, text: body.toString() });
+        gunzip(body).then((text) => this.#resolve({ answer, text }), (error) => this.onError(error));
     }
     onError(cause) {
         this.#cleanUp();
@@ -96,6 +101,9 @@ class PendingResponse {
         clearTimeout(this.#timer);
         this.#unlisten();
     }
+}
+async function gunzip(body) {
+    return new Response(new Blob([body]).stream().pipeThrough(new DecompressionStream("gzip"))).text();
 }
 /** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
 function handlerV1(pending) {

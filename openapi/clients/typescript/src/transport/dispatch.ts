@@ -10,7 +10,7 @@ import { type Dispatcher, dispatcherVersion, globalDispatcher } from "./http1.js
 
 /** The part of a Buffer of Node.js that is used here. */
 type Bytes = { toString(encoding?: "latin1"): string };
-declare const Buffer: { concat(chunks: Bytes[]): Bytes };
+declare const Buffer: { concat(chunks: Bytes[]): Bytes & Uint8Array<ArrayBuffer> };
 
 /** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
 export function dispatcherBehindFetch(): Dispatcher | undefined {
@@ -86,7 +86,13 @@ class PendingResponse {
 
   onEnd(): void {
     this.#cleanUp();
-    this.#resolve({ answer: this.#answer as Answer, text: Buffer.concat(this.#chunks).toString() });
+    const [answer, body] = [this.#answer as Answer, Buffer.concat(this.#chunks)];
+
+    // A proxy may compress the response although the request has asked it not to.
+    const isCompressed = body.length > 0 && answer.headers.get("Content-Encoding") === "gzip";
+    if (!isCompressed) return this.#resolve({ answer, text: body.toString() });
+
+    gunzip(body).then((text) => this.#resolve({ answer, text }), (error) => this.onError(error));
   }
 
   onError(cause: unknown): void {
@@ -110,6 +116,10 @@ class PendingResponse {
     clearTimeout(this.#timer);
     this.#unlisten();
   }
+}
+
+async function gunzip(body: Uint8Array<ArrayBuffer>): Promise<string> {
+  return new Response(new Blob([body]).stream().pipeThrough(new DecompressionStream("gzip"))).text();
 }
 
 /** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
