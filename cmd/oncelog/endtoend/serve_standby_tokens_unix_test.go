@@ -47,3 +47,20 @@ func TestTokensAreChangedOnlyOnTheWriter(t *testing.T) {
 	awaitResponse(t, standby.url+"/readyz", "200 ")
 	wantExit(t, exitOK, "revoked", revoke("--data", standby.data)...)
 }
+
+func TestTokensAreChangedOnAWriterThatHasUploadedABase(t *testing.T) {
+	testrun.Long(t)
+	t.Parallel()
+	writer := newServerProcess(t, newStoreInMockS3(t).withServeFlags("--bucket-keep", "1s")...)
+
+	// Deleting a topic makes a new base due.
+	writer.oncelog("topic", "create", "orders")
+	writer.appendTexts("orders", "paid")
+	writer.oncelog("topic", "delete", "orders")
+	waitUntil(t, 2*startTimeout, "a new base", func() bool {
+		return writer.logs.find("a base has been uploaded", new(any)) == nil
+	})
+
+	wantExit(t, exitOK, "not shown again", "token", "create", "--scope", "admin", "--name", "shop", "--data", writer.data)
+	wantExit(t, exitOK, "revoked", "token", "revoke", "--name", "shop", "--data", writer.data)
+}
