@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 )
 
@@ -62,5 +63,24 @@ func TestKafkaListsSourcesAndPushes(t *testing.T) {
 		if listed := g.oncelog(command, "list"); !strings.Contains(listed, topic) {
 			t.Errorf("%s list printed\n%s\nwant the topic %s", command, listed, topic)
 		}
+	}
+}
+
+// A script that resets a topic through a load balancer sends its two commands to different gateways.
+func TestKafkaCreatesATopicThatAnotherGatewayHasJustDeleted(t *testing.T) {
+	t.Parallel()
+	k := testCluster(t)
+	a, b := k.startGateway(), k.startGateway()
+	topic := "reset-" + rand.Text()
+	k.createTopics(a, 1, topic)
+
+	_, err := a.client.Topic(t.Context(), topic) // caches its metadata
+	must(t, err)
+	must(t, b.client.DeleteTopic(t.Context(), topic))
+
+	_, created, err := a.client.PutTopic(t.Context(), topic, openapi.PutTopicRequest{})
+	must(t, err)
+	if !created {
+		t.Error("PUT has returned the deleted topic instead of creating one")
 	}
 }
