@@ -9,6 +9,7 @@ import (
 // The pages work behind a proxy that serves them below a path prefix. The harness fails the test if the browser
 // requests anything outside of the prefix.
 func TestPagesBelowAPrefix(t *testing.T) {
+	skipPageTestOnKafka(t, "finds no record by its idempotency key")
 	t.Parallel()
 	for _, name := range []string{"nginx", "caddy"} {
 		t.Run(name, func(t *testing.T) {

@@ -412,9 +412,11 @@ func TestPageWithManyPartitionsAndProducers(t *testing.T) {
 	p.waitUntil(first + ` === "` + again.id() + `"`)
 	p.do(chromedp.SendKeys(chromedp.CSS("#filter-producer"), sought.id()))
 	p.waitUntil(first + ` === "` + sought.id() + `" && document.querySelectorAll("tbody tr").length === 1`)
-	eval[chromedp.Void](p,
-		`(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
-	p.waitUntil(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
+	if !isPageOnKafka() { // a gateway's list has no names
+		eval[chromedp.Void](p,
+			`(() => { const f = document.querySelector("#filter-producer"); f.value = "shop"; f.dispatchEvent(new Event("input", { bubbles: true })); })()`)
+		p.waitUntil(first + ` === "shop" && document.querySelectorAll("tbody tr").length === 1`)
+	}
 	eval[chromedp.Void](p,
 		`(() => { const s = document.querySelector("#filter-state"); s.value = "refused"; s.dispatchEvent(new Event("input", { bubbles: true })); })()`)
 	p.waitForText("main", "There are no producers to show.")
