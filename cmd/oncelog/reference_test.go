@@ -117,6 +117,11 @@ func (r *reference) topicSettings(t *testing.T, flags []*kong.Flag) {
 	r.WriteString("\n")
 }
 
+// obviousArguments are the help texts of arguments that a command's usage line already explains.
+var obviousArguments = []string{
+	"The topic.", "The partition.", "The name of the consumer.", "The producer's name.", "Limit the command to this topic.",
+}
+
 func (r *reference) command(command *kong.Node) {
 	fmt.Fprintf(r, "%s %s\n\n", strings.Repeat("#", command.Depth()+2), command.Path())
 	if command.Leaf() {
@@ -135,7 +140,7 @@ func (r *reference) command(command *kong.Node) {
 	detail, _, _ := strings.Cut(command.Detail, "Manual: ")
 	r.paragraphs(summary + "\n\n" + strings.Replace(detail, "For example:\n\n", "", 1))
 	for _, argument := range command.Positional {
-		if argument.Help != "The topic." && argument.Help != "The name of the consumer." {
+		if !slices.Contains(obviousArguments, argument.Help) {
 			fmt.Fprintf(r, "- `%s`: %s\n", argument.Summary(), helpOf(argument))
 		}
 	}
