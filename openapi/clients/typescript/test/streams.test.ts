@@ -31,8 +31,11 @@ test("nothing is kept for a topic that is closed or deleted", async () => {
     await sleep(100);
     return queryObjects(Object, { format: "count" });
   }
-  const [before, after] = [await objectsAfter(0, 50), await objectsAfter(50, 300)];
-  assert.ok(after - before < 300, `${after - before} more objects after 300 streams`);
+
+  // Node.js allocates some hundred objects only once, at no fixed time. A leak shows in both rounds.
+  const [first, second, third] = [await objectsAfter(0, 50), await objectsAfter(50, 250), await objectsAfter(300, 250)];
+  const growth = Math.min(second - first, third - second);
+  assert.ok(growth < 250, `${growth} more objects after 250 streams`);
 });
 
 test("a record after the end is no duplicate", async () => {
