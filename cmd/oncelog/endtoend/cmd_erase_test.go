@@ -263,6 +263,7 @@ func TestReleasesArePacked(t *testing.T) {
 			for _, name := range []string{"access.json", "access.json.lock"} { // to serve without tokens
 				os.Remove(filepath.Join(g.data, name))
 			}
+			g.flags = append(g.flags, "--insecure")
 
 			g.start()
 			before := g.readAllBatches(true)
