@@ -1,6 +1,6 @@
 module github.com/oncelog/oncelog/ci-release
 
-go 1.26.1
+go 1.27.0
 
 toolchain go1.27.5
 

@@ -3,13 +3,13 @@ package producer
 import (
 	"context"
 	"encoding/base64"
+	"encoding/json/jsontext"
 	"fmt"
 	"net/http"
 	"path"
 	"slices"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/oncelog/oncelog/openapi"

@@ -1,13 +1,12 @@
 package producer
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"io"
 	"reflect"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/openapi"
 )

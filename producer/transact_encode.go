@@ -3,10 +3,9 @@ package producer
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/json/v2"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/batch"

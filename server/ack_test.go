@@ -1,11 +1,10 @@
 package server
 
 import (
+	"encoding/json/v2"
 	"reflect"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/store"

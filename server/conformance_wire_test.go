@@ -1,11 +1,10 @@
 package server_test
 
 import (
+	"encoding/json/v2"
 	"errors"
 	"strconv"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"

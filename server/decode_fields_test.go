@@ -1,14 +1,13 @@
 package server_test
 
 import (
+	"encoding/json/jsontext"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server"
 	"github.com/oncelog/oncelog/store/batch"

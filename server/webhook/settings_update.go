@@ -2,12 +2,11 @@ package webhook
 
 import (
 	"context"
+	"encoding/json/v2"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/access"

@@ -1,11 +1,11 @@
 package kafka
 
 import (
+	"encoding/json/jsontext"
 	"slices"
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 

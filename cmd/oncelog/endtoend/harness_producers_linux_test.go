@@ -254,7 +254,7 @@ func (p *scriptOrderProducer) call(line string) (duplicate bool, err error) {
 func findPython(t *testing.T) string {
 	t.Helper()
 	python := cmp.Or(os.Getenv("ONCELOG_PYTHON"), "python3")
-	testenv.NeedVersion(t, "Python 3.10 or newer with urllib3 and certifi, as python3 or in ONCELOG_PYTHON",
-		python, "-c", "import certifi, sys, urllib3; sys.exit(sys.version_info < (3, 10))")
+	testenv.NeedVersion(t, "Python 3.15 or newer with urllib3 and certifi, as python3 or in ONCELOG_PYTHON",
+		python, "-c", "import certifi, sys, urllib3; sys.exit(sys.version_info < (3, 15))")
 	return python
 }

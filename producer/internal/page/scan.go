@@ -3,11 +3,10 @@ package page
 import (
 	"bytes"
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"io"
 	"math/bits"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/openapi"
 )

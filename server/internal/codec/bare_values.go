@@ -2,8 +2,7 @@ package codec
 
 import (
 	"bytes"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/store/batch"

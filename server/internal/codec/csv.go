@@ -2,12 +2,11 @@ package codec
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"

@@ -1,11 +1,10 @@
 package codec
 
 import (
+	"encoding/json/jsontext"
 	"math/rand/v2"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 func TestEscapeQuotes(t *testing.T) {

@@ -2,13 +2,13 @@ package codec
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"net/url"
 	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json"
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 

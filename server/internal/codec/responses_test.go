@@ -1,10 +1,9 @@
 package codec
 
 import (
+	"encoding/json/v2"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store"

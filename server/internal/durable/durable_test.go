@@ -3,13 +3,12 @@ package durable
 import (
 	"bufio"
 	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"slices"
 	"testing"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/store"

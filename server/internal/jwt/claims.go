@@ -1,13 +1,12 @@
 package jwt
 
 import (
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // claims is the payload of a JWT. Each value stays encoded until it is needed, so a large numeric ID keeps all its

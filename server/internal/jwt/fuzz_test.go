@@ -1,10 +1,9 @@
 package jwt
 
 import (
+	"encoding/json/jsontext"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/oncelog/oncelog/server/internal/jwt/jwttest"
 	"github.com/oncelog/oncelog/store"

@@ -2,12 +2,12 @@ package jwt
 
 import (
 	"encoding/base64"
+	"encoding/json/v2"
 	"regexp"
 	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
-	"github.com/go-json-experiment/json"
 )
 
 // Leeway extends a token's validity at both ends, because the clocks of the issuer and the server may differ.

@@ -2,10 +2,9 @@ package place
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // reusableDecoder pairs a JSON decoder with its input buffer, so that both can be reused without allocating.

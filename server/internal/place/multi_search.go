@@ -2,10 +2,9 @@ package place
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"net/http"
 	"sync"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // multiFieldSearcher extracts several JSON or form fields in one pass over a body. With one pass per field, a

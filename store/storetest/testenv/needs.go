@@ -47,7 +47,7 @@ func NeedVersion(tb testing.TB, what, program string, args ...string) {
 // FindNode returns the command for a Node.js that the TypeScript client supports, or ends the test.
 func FindNode(tb testing.TB) string {
 	tb.Helper()
-	NeedVersion(tb, "Node.js 20 or newer", "node", "-e", "process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)")
+	NeedVersion(tb, "Node.js 26 or newer", "node", "-e", "process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)")
 	return "node"
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"reflect"
@@ -12,8 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"text/tabwriter"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // writeTable prints the table of [WriteItems].

@@ -2,12 +2,11 @@ package input
 
 import (
 	"encoding/csv"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // A csvReader turns each row of a CSV file into a JSON object of strings, whose fields the header names. csv_header.go

@@ -1,12 +1,11 @@
 package input
 
 import (
+	"encoding/json/jsontext"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // csvSeparators are the separators that are recognized in a header.

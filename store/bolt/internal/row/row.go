@@ -7,10 +7,10 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"hash/crc32"
 
-	jsonv2 "github.com/go-json-experiment/json"
 	"go.etcd.io/bbolt"
 )
 
