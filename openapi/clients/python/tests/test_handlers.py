@@ -5,11 +5,15 @@ import functools
 import io
 import itertools
 import types
+from typing import TYPE_CHECKING
 from unittest import mock
 
 from test_worker import Case
 
 from oncelog import AsyncClient
+
+if TYPE_CHECKING:
+    from oncelog import Record
 
 SERIAL, CONCURRENT, TRANSFORM = ("work", 1), ("work", 4), ("transform", 1)
 WORKERS = list(itertools.product([False, True], [SERIAL, CONCURRENT, TRANSFORM]))
@@ -140,7 +144,11 @@ class HandlerTest(Case):
             def invoice(self, record):
                 return record.value
 
+        def annotated(record: Record):
+            return record.value
+
         handlers = {
+            "annotation that only type checkers can resolve": annotated,
             "lambda": lambda record: record.value,
             "keyword only": lambda record, *, tx=None: record.value,
             "partial": functools.partial(lambda record, rate: record.value * rate, rate=2),
