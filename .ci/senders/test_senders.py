@@ -9,7 +9,7 @@ import queue
 import threading
 import time
 import unittest
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import urlencode, urlsplit
 
@@ -105,7 +105,7 @@ class Case(unittest.TestCase):
 class Standard(Case):
     @staticmethod
     def sign(secret, name, body, seconds):
-        at = datetime.fromtimestamp(seconds, timezone.utc)
+        at = datetime.fromtimestamp(seconds, UTC)
         signature = standardwebhooks.Webhook(secret).sign(name, at, body)
         return {"webhook-id": name, "webhook-timestamp": str(seconds), "webhook-signature": signature}
 

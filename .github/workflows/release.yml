@@ -46,14 +46,14 @@ jobs:
           grep -F "\"version\": \"${version%%-*}\"" openapi/clients/typescript/package.json
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # a release reuses nothing that another run has built
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: goreleaser/goreleaser-action@v7
         with:
           version: v2.15.1 # as in .ci/release.mod

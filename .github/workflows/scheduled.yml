@@ -25,10 +25,10 @@ jobs:
           cache: false # Go would reuse the results of tests, because the code has not changed
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - run: bash .ci/scheduled 30s
       - name: Print the inputs that the fuzz targets have failed with
         if: failure()

@@ -26,13 +26,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: "3.15"
       - uses: mamba-org/setup-micromamba@v3 # for MinIO, Caddy, actionlint and other versions of Python
       - if: inputs.install-goreleaser
         uses: goreleaser/goreleaser-action@v7

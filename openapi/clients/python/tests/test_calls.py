@@ -4,7 +4,7 @@ import logging
 import os
 import pickle
 import unittest
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from itertools import islice
 from pathlib import Path
 from unittest import mock
@@ -243,7 +243,7 @@ class ReadTest(Case):
         self.assertEqual((read(key="a&b c"), read(key="müller")), (["text"], ["more"]))
         self.assertEqual((len(read(start=-1)), read(start="latest")), (2, []))
         self.assertEqual(
-            (len(read(start=datetime(2020, 1, 1))), read(start=datetime(2200, 1, 1, tzinfo=timezone.utc))), (8, [])
+            (len(read(start=datetime(2020, 1, 1))), read(start=datetime(2200, 1, 1, tzinfo=UTC))), (8, [])
         )
 
     def test_long_poll_outlasts_the_timeout(self):

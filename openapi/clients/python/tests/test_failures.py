@@ -209,7 +209,7 @@ class WrappingTest(unittest.TestCase):
         for name, failure, expected in [
             ("from", error_with(__cause__=error_with(__cause__=fenced)), fenced),
             ("in except", error_with(__context__=fenced), fenced),
-            ("group", error_with(exceptions=(ValueError(), fenced)), fenced),
+            ("group", ExceptionGroup("both", [ValueError(), fenced]), fenced),
             ("from None", error_with(__context__=fenced, __cause__=None), None),
             ("other refusal", error_with(__cause__=Error("forbidden", "", "not-applied")), None),
             ("circle", circle, None),

@@ -311,7 +311,7 @@ class InterruptTest(Program):
             self.assertEqual(program.communicate(timeout=60)[1].count("orders: 1 record perhaps not stored"), 1, code)
 
     def test_ctrl_c_that_is_raised_in_the_closing_task(self):
-        """Python 3.10 does not turn Ctrl-C into a cancellation while the task is running."""
+        """Only asyncio.run turns Ctrl-C into a cancellation, and only the first one."""
         code = """
             def interrupted(thread):
                 raise KeyboardInterrupt

@@ -74,8 +74,7 @@ class LifetimeTest(Case):
                 with self.subTest(use=use, when=when):
                     topic = self.topic(f"-{use}-{when}")
                     said = self.run_program(topic, before, code, after)
-                    if sys.version_info[:2] != (3, 12) or "the worker needs a thread" not in said:
-                        self.assertEqual(self.values(topic), [0, 1, 2], said)
+                    self.assertEqual(self.values(topic), [0, 1, 2], said)
 
     def test_without_threads(self):
         for use in ("send", "work", "asyncio-send"):

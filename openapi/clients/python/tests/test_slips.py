@@ -7,7 +7,7 @@ import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import aclosing, closing, suppress
-from enum import Enum
+from enum import Enum, StrEnum
 from http import HTTPStatus
 from unittest import mock
 from uuid import uuid4
@@ -296,8 +296,7 @@ class ArgumentTest(Case):
         self.assertEqual(self.values(member.value), [])
 
     def test_enum_member_with_one_name(self):
-        class Topic(str, Enum):
-            __str__ = str.__str__  # as in StrEnum, which Python 3.10 lacks
+        class Topic(StrEnum):
             OUT = self.topic()
 
         self.log.send(Topic.OUT, 0).result()

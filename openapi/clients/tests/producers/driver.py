@@ -169,7 +169,7 @@ class TaskDriver:
             call = self.client.append(**arguments(record), idempotency_key=record["idempotency_key"])
             try:
                 await self.report(record, asyncio.wait_for(call, record["cancel"] or None))
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 report(record, CANCELLED)
             except ClientClosed:
                 report(record, CLOSED)

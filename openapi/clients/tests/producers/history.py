@@ -79,7 +79,7 @@ class Call:
     """
 
     record: Record
-    round: "Round"
+    round: Round
     results: list[Ack | Error] = field(default_factory=list)  # one, unless the client has a bug
     was_awaited: bool = False  # it had its result when the client's flush or close returned
     follows_creation: bool = False  # its sender has created the topic before this call, during the same write
@@ -101,7 +101,7 @@ class Round:
     """One write of the scenario."""
 
     write: Write
-    session: "Session"
+    session: Session
     first_state: int  # positions in History.states
     last_state: int = 0
     calls: list[Call] = field(default_factory=list)

@@ -58,7 +58,7 @@ class Player:
         self.history.trace.append(what)
         try:
             await asyncio.wait_for(work, PATIENCE)
-        except asyncio.TimeoutError:
+        except TimeoutError:
             raise Hang(f"{what} has not ended within {PATIENCE:.0f} s") from None
 
     async def begin(self):

@@ -73,7 +73,7 @@ class Refusal(Exception):
 
 @dataclass(eq=False)
 class Call:
-    program: "Program"
+    program: Program
     partition: int
     offset: int
     key: str | None

@@ -1,4 +1,4 @@
-// A server that offers HTTP/2 over TLS, which the fetch of Node.js uses from version 26 on.
+// A server that offers HTTP/2 over TLS, which the fetch of Node.js uses.
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,7 +16,6 @@ execFileSync("openssl", [...selfSigned.split(" "), "-keyout", key, "-out", cert]
 after(() => rmSync(folder, { recursive: true }));
 
 const { server } = harness("--http2", "--tls-cert", cert, "--tls-key", key, "--auto-create-topics", "1");
-const fetchHasHTTP2 = Number.parseInt(process.versions.undici ?? "", 10) >= 8;
 
 /** Runs a program that trusts the server's certificate, and returns the JSON that it has printed. */
 async function run(code: string): Promise<unknown> {
@@ -47,7 +46,7 @@ test("after a timeout, the retry leaves a dead connection", async () => {
   assert.equal(offset, 1);
 });
 
-test("requests still go through the program's global dispatcher", { skip: !fetchHasHTTP2 }, async () => {
+test("requests still go through the program's global dispatcher", async () => {
   const seen = await run(`
     new Request(url); // loads undici
     const [name, seen] = [Symbol.for("undici.globalDispatcher.2"), []];
@@ -63,7 +62,7 @@ test("only the global fetch gets a dispatcher, and only where it would use HTTP/
   for (const log of [new Client(server.url), new Client(server.url, { fetch }), new Client(server.url.replace("https", "http"))]) {
     await assert.rejects(log.describeTopic("t"), { status: 404 });
   }
-  assert.deepEqual(sent.mock.calls.map((call) => "dispatcher" in Object(call.arguments[1])), [fetchHasHTTP2, false, false]);
+  assert.deepEqual(sent.mock.calls.map((call) => "dispatcher" in Object(call.arguments[1])), [true, false, false]);
 });
 
 test("a new program's first burst is stored over a slow link", async () => {

@@ -51,6 +51,6 @@ def _wrapped_by(error: BaseException, unrelated: BaseException | None) -> list[B
     wrapped = [error.__cause__]
     if not error.__suppress_context__ and error.__context__ is not unrelated:
         wrapped.append(error.__context__)
-    if isinstance(members := getattr(error, "exceptions", None), tuple):  # Python 3.10 lacks the class ExceptionGroup
-        wrapped += members
+    if isinstance(error, BaseExceptionGroup):
+        wrapped += error.exceptions
     return [one for one in wrapped if isinstance(one, BaseException)]

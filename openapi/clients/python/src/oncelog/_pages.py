@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any, NamedTuple
 from urllib.parse import urlencode
 
@@ -30,7 +30,7 @@ LONG_POLL_MS = 20_000  # below the idle limits that proxies commonly have
 
 def start_text(start: Start) -> str:
     """Returns a start position in the format of the query parameter `from`."""
-    return start.astimezone(timezone.utc).isoformat() if isinstance(start, datetime) else str(start)
+    return start.astimezone(UTC).isoformat() if isinstance(start, datetime) else str(start)
 
 
 def records_path(topic: str, partition: int | None) -> str:

@@ -6,12 +6,10 @@ import copy
 import threading
 import time
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from ._runtime.logs import deferring_reports
 from ._server import Error
-
-_T = TypeVar("_T")
 
 _MIN_WAIT, _MAX_WAIT = 0.1, 60.0  # seconds between a waiting thread's checks of its deadline
 
@@ -27,7 +25,7 @@ class RequestLock:
         self._lock = threading.Lock()
         self._last_failure: Error | None = None
 
-    def run(self, call: Callable[[], _T], deadline: float) -> _T:
+    def run[T](self, call: Callable[[], T], deadline: float) -> T:
         """Runs `call` under the lock. It should make its request through `attempt`."""
         earlier = self._last_failure
         while not self._lock.acquire(timeout=min(max(deadline - time.monotonic(), _MIN_WAIT), _MAX_WAIT)):

@@ -79,8 +79,10 @@ class PendingResponse {
         const [answer, body] = [this.#answer, Buffer.concat(this.#chunks)];
         // A proxy may compress the response although the request has asked it not to.
         const isCompressed = body.length > 0 && answer.headers.get("Content-Encoding") === "gzip";
-        if (!isCompressed)
-            return this.#resolve({ answer, text: body.toString() });
+        if (!isCompressed) {
+            this.#resolve({ answer, text: body.toString() });
+            return;
+        }
         gunzip(body).then((text) => this.#resolve({ answer, text }), (error) => this.onError(error));
     }
     onError(cause) {

@@ -6,14 +6,12 @@ import threading
 from collections.abc import Callable
 from contextvars import ContextVar, Token, copy_context
 from functools import partial
-from typing import Any, Generic, TypeVar
-
-_T = TypeVar("_T")
+from typing import Any
 
 _variables: list[ThreadVar[Any]] = []
 
 
-class ThreadVar(Generic[_T]):
+class ThreadVar[T]:
     """Like a ContextVar, but a value counts only in the thread that has set it.
 
     Other threads get copies of a context: with asyncio's `call_soon_threadsafe`, and on free-threaded Python whenever
@@ -22,27 +20,27 @@ class ThreadVar(Generic[_T]):
     gevent patched Python.
     """
 
-    def __init__(self, name: str, default: _T) -> None:
-        self._entry: ContextVar[tuple[threading.Thread, _T]] = ContextVar(name)
+    def __init__(self, name: str, default: T) -> None:
+        self._entry: ContextVar[tuple[threading.Thread, T]] = ContextVar(name)
         self._default = default
         _variables.append(self)
 
-    def get(self) -> _T:
+    def get(self) -> T:
         entry = self._entry.get(None)
         return entry[1] if entry and entry[0] is threading.current_thread() else self._default
 
-    def set(self, value: _T) -> Token[tuple[threading.Thread, _T]]:
+    def set(self, value: T) -> Token[tuple[threading.Thread, T]]:
         return self._entry.set((threading.current_thread(), value))
 
-    def reset(self, token: Token[tuple[threading.Thread, _T]]) -> None:
+    def reset(self, token: Token[tuple[threading.Thread, T]]) -> None:
         self._entry.reset(token)
 
 
-def with_this_threads_context(call: Callable[[], _T]) -> Callable[[], _T]:
+def with_this_threads_context[T](call: Callable[[], T]) -> Callable[[], T]:
     """Returns a function with which another thread makes the call, with this thread's context and ThreadVars."""
     values = [(variable, variable.get()) for variable in _variables]
 
-    def run() -> _T:
+    def run() -> T:
         for variable, value in values:
             variable.set(value)
         return call()

@@ -10,18 +10,16 @@ from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, wait
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from .process import Forked, may_fork_unnoticed, run_in_this_process, runtime_id
 from .thread_vars import with_this_threads_context
-
-_T = TypeVar("_T")
 
 _IDLE_TIME = 1.0  # seconds after which a thread without work ends
 
 
 def start_thread(name: str, run: Callable[[], object]) -> threading.Thread | None:
-    """Starts a daemon thread. Returns None if Python refuses, as 3.12 does while the program ends."""
+    """Starts a daemon thread. Returns None if Python refuses, as it does at a limit on threads."""
     thread = threading.Thread(target=run_in_this_process, args=(run,), name=name, daemon=True)
     try:
         thread.start()
@@ -30,7 +28,7 @@ def start_thread(name: str, run: Callable[[], object]) -> threading.Thread | Non
     return thread
 
 
-def complete_future(future: Future[_T], call: Callable[[], _T]) -> None:
+def complete_future[T](future: Future[T], call: Callable[[], T]) -> None:
     """Makes a call, unless its future is cancelled, and gives the future its result or its exception."""
     if not future.set_running_or_notify_cancel():
         return
@@ -45,7 +43,7 @@ def complete_future(future: Future[_T], call: Callable[[], _T]) -> None:
 def _idle_time() -> float:
     """Returns how long a thread waits for more work.
 
-    From 3.13 on, Python keeps a list of the threads that wait for a lock, and normally clears it in a forked child.
+    Python keeps a list of the threads that wait for a lock, and normally clears it in a forked child.
     uWSGI's master forks from C without telling Python, so its child would crash or hang on the entry of a thread that
     it does not have. In such a process, no thread waits.
     """
@@ -70,17 +68,17 @@ class ThreadPool:
         self._threads: set[threading.Thread] = set()
         self._runtime = runtime_id()  # changes after a fork or gevent's patching, and the pool then starts afresh
 
-    def run(self, call: Callable[[], _T]) -> Future[_T]:
+    def run[T](self, call: Callable[[], T]) -> Future[T]:
         """Runs a call in the background, or in this thread if no other can be started."""
         future = self.submit(call)
         self.run_if_threadless()
         return future
 
-    def submit(self, call: Callable[[], _T]) -> Future[_T]:
+    def submit[T](self, call: Callable[[], T]) -> Future[T]:
         """Like `run`, but never makes the call in this thread. The caller must call `run_if_threadless` afterwards."""
         if self._runtime != runtime_id():
             self._reset()
-        future: Future[_T] = Future()
+        future: Future[T] = Future()
         with self._lock:
             self._queue.append((future, call))
             self._unfinished.add(future)
