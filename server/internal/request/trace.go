@@ -18,12 +18,30 @@ import (
 // from the traceparent header (W3C Trace Context). It must be the router's first middleware, because chi sets
 // the route on the request that this middleware passes on.
 func (p *Pipeline) Traces() func(http.Handler) http.Handler {
-	return otelhttp.NewMiddleware("",
+	return hideQueryFrom(otelhttp.NewMiddleware("",
 		otelhttp.WithTracerProvider(p.config.Traces),
 		otelhttp.WithPropagators(propagation.TraceContext{}),
 		otelhttp.WithMeterProvider(noop.NewMeterProvider()), // request metrics are already exported at /metrics
 		otelhttp.WithFilter(func(r *http.Request) bool { return !isMonitoringOrAssetPath(r.URL.Path) }),
-	)
+	))
+}
+
+// hideQueryFrom lets a middleware see each request without its query, which only the next handler gets. otelhttp would
+// copy the query into the span, and it may have a ticket or a search text.
+func hideQueryFrom(middleware func(http.Handler) http.Handler) func(http.Handler) http.Handler {
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			withoutQuery, url := *r, *r.URL
+			url.RawQuery = ""
+			withoutQuery.URL = &url
+
+			restoreQuery := func(w http.ResponseWriter, passedOn *http.Request) {
+				passedOn.URL = r.URL
+				next.ServeHTTP(w, passedOn)
+			}
+			middleware(http.HandlerFunc(restoreQuery)).ServeHTTP(w, &withoutQuery)
+		})
+	}
 }
 
 // annotateSpan adds the request ID, route and error code to the request's trace span. otelhttp sets the span's
