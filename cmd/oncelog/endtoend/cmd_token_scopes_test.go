@@ -12,6 +12,11 @@ func TestWorkerCannotWriteToItsOwnInput(t *testing.T) {
 	g := newServerProcess(t)
 	for _, topic := range []string{"payments", "invoices", "other"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
+
+		// consume reads nothing from an empty topic, and so would not be refused.
+		if code, _, output := g.runWithInput("0\n", "produce", topic); code != exitOK {
+			t.Fatalf("produce %s: got exit code %d with %q", topic, code, output)
+		}
 	}
 	tokenFile := writeTempFile(t, g.createToken("--scope", "consume:payments,produce:invoices"))
 

@@ -52,7 +52,7 @@ async function startSite(t: TestContext) {
     </script>`;
     openInChromium(t, origin);
   };
-  return { origin, run, next: async () => (await reports.next()).value[0] };
+  return { origin, run, next: async () => (await reports.next()).value?.[0] };
 }
 
 /** Returns a proxy with its own list of the headers that pages may send. Servers before 0.11 have such a list too. */

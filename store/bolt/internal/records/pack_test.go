@@ -59,12 +59,13 @@ func FuzzPack(f *testing.F) {
 	})
 }
 
-// The encoder lends each call one state from a channel, and blocks while that is empty.
+// The encoder lends each call one state from a pool, and blocks while that is empty.
 func TestCheckpointsAndCompactionCanCompressAtOnce(t *testing.T) {
 	t.Parallel()
 	zstdEncoder().EncodeAll([]byte("creates the states"), nil)
 
-	if states := reflect.ValueOf(zstdEncoder()).Elem().FieldByName("encoders").Cap(); states < 2 {
+	pool := reflect.ValueOf(zstdEncoder()).Elem().FieldByName("encoders").Elem()
+	if states := pool.FieldByName("free").Cap(); states < 2 {
 		t.Errorf("the encoder has %d states, want one for each of the two goroutines", states)
 	}
 }
