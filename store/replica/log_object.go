@@ -138,7 +138,7 @@ func (o *logObject) encode(groups []byte) []byte {
 
 	if len(groups) > 0 {
 		// Compress directly into b, which has capacity for the worst case.
-		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))]
+		b = b[:len(b)+len(s2.Encode(b[len(b):cap(b)], groups))] //nolint:staticcheck // the bucket's format is S2
 	}
 
 	o.hash = sha256.Sum256(b)
