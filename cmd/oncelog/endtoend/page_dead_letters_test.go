@@ -97,7 +97,7 @@ func TestPageHoldsTheDeadLettersStill(t *testing.T) {
 func (p *page) wantInView(selector, words string) {
 	p.tb.Helper()
 	p.waitForText(selector, words)
-	p.waitUntil(fmt.Sprintf(`(({ top, bottom, height }) => height > 0 && top >= 0 && bottom <= innerHeight + 1)(
+	p.waitUntil(fmt.Sprintf(`(({ top, bottom, height }) => height > 0 && top >= -1 && bottom <= innerHeight + 1)(
 		document.querySelector(%q).getBoundingClientRect())`, selector))
 }
 

@@ -66,7 +66,9 @@ func TestPageShowsFindingsWithTheirTopicAndPartition(t *testing.T) {
 
 	p.setViewport(390, 740)
 	p.visit("#/topics/stock", "stock – oncelog")
-	p.waitUntil(panel + `.querySelectorAll("li").length === 3 && ` + panel + `.getBoundingClientRect().bottom < innerHeight`)
+	p.waitUntil(panel + `.querySelectorAll("li").length === 3`)
+	// A server with a bucket shows a line about it above every view.
+	p.waitUntil(panel + `.getBoundingClientRect().bottom < innerHeight + document.querySelector("#bucket").offsetHeight`)
 	p.checkAppearance("topic-findings")
 	p.clickButton(".urgent", "Show all 4")
 	p.waitUntil(panel + `.querySelectorAll("li").length === 4`)
