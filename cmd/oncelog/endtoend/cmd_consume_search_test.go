@@ -59,7 +59,10 @@ func TestConsumeSelects(t *testing.T) {
 func TestExportRestoresExactBytes(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t, "--auto-create-topics", "1")
-	values := []string{"\ufeff{\"a\":1}", "\ufeff [1,\r\n 2]\n", " {\"a\": \"b c\"} ", `"<é>"`, "plain\n", "\xff"}
+	values := []string{
+		"\ufeff{\"a\":1}", "\ufeff [1,\r\n 2]\n", " {\"a\": \"b c\"} ", `"<é>"`, "plain\n", "\xff",
+		"{\"a\": \"b\u2028c\u2029\"}", `["\u2028\u00e9\/",1.0,1E2]`, "text\u2028<&>\t\x7f",
+	}
 	for _, value := range values {
 		resp, err := http.Post(g.url+"/topics/t/records?key=k", "", strings.NewReader(value))
 		if err != nil || resp.Body.Close() != nil || resp.StatusCode != http.StatusOK {
