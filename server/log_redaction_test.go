@@ -51,7 +51,13 @@ func TestMistypedURLsRevealNothing(t *testing.T) {
 	get("/topics/t/records?"+ticket, l.root)
 	get("/topics/t/records?contains=50%"+person, l.root)
 	get("/topics/t/records?contains=ben&"+person, l.root)
-	get("/topics/t/keys/"+person, l.root)
+
+	for _, keys := range []string{"/topics/t/keys/", "/topics/t/source/keys/"} {
+		for _, key := range []string{person, person + "/", person + "/17", "orders/" + person} {
+			get(keys+key, l.root)
+			get(keys + key)
+		}
+	}
 
 	e.waitFor("all requests are logged", func() bool { return strings.Count(string(l.logText()), `"mistyped"`) == sent })
 	e.waitFor("all spans have ended", func() bool { return len(spans.Ended()) == len(spans.Started()) })
@@ -79,9 +85,12 @@ func TestLogShowsWhatIsSafeOfAURL(t *testing.T) {
 
 	e.get(long)
 	e.get("/topics/t/records&ticket=x")
+	e.get("/topics/keys/records")
 	e.doJSON(http.MethodPut, "/topics/t", `{"partitons":1}`)
 
-	for _, want := range []string{`"path":"` + long + `"`, `"path":"/topics/t/records…"`, "partitons"} {
+	for _, want := range []string{
+		`"path":"` + long + `"`, `"path":"/topics/t/records…"`, `"path":"/topics/keys/records"`, "partitons",
+	} {
 		e.waitFor("the log has "+want, func() bool { return strings.Contains(string(e.logText()), want) })
 	}
 }

@@ -2,6 +2,7 @@ package request
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 )
 
@@ -14,6 +15,10 @@ import (
 // ticket or token, and longer than any fixed segment of a route.
 const maxLoggedSegmentBytes = 48
 
+// pathBeforeKey matches the part of a lookup's path that precedes the idempotency key. The request's route cannot
+// tell where the key begins, because a key with an unescaped slash matches no route.
+var pathBeforeKey = regexp.MustCompile(`/topics/[^/]+(?:/source)?/keys/`)
+
 // redactedPath returns the request's path for logs and traces, truncated before anything that may be sensitive.
 // whole reports that nothing was removed.
 func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
@@ -22,8 +27,8 @@ func (x *Exchange) redactedPath(r *http.Request) (path string, whole bool) {
 	if at := strings.IndexFunc(path, isUnexpectedPathChar); at >= 0 {
 		end = at
 	}
-	if strings.HasSuffix(r.Pattern, "/{key}") {
-		end = min(end, strings.LastIndexByte(strings.TrimSuffix(path, "/"), '/')+1)
+	if match := pathBeforeKey.FindStringIndex(path); match != nil {
+		end = min(end, match[1])
 	}
 
 	// Redact long path segments, which may be credentials put into the path by mistake. Such a request always
