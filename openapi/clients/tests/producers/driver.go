@@ -208,7 +208,12 @@ func (d *driver) append(ctx context.Context, records []record) {
 			time.AfterFunc(seconds(r.Cancel), cancel)
 		}
 
-		r.report(d.producer.Append(callCtx, r.toProducerRecord(), r.IdempotencyKey))
+		ack, err := d.producer.Append(callCtx, r.toProducerRecord(), r.IdempotencyKey)
+		if callCtx.Err() != nil && errors.Is(err, context.Canceled) {
+			// A call that is cancelled between two attempts has the code of its last failure.
+			err = &producer.Error{Code: producer.CodeCanceled, Outcome: producer.OutcomeOf(err), Err: err}
+		}
+		r.report(ack, err)
 		cancel()
 	}
 }

@@ -143,6 +143,9 @@ SCENARIOS = {
             ),
         ],
     ),
+    "appends_are_cancelled_between_attempts": Scenario(
+        [Write(records=4, method="append", senders=4, cancelled=[1, 2], cancel_after=0.2, outage="lose-request")],
+    ),
     # The combined request has stored the batches. A client retries them after a pause, or sends them alone at once.
     "too_large_after_a_combined_request_and_a_reset": _too_large_after_a_combined_request("lose-response"),
     "too_large_after_a_combined_request_and_a_502": _too_large_after_a_combined_request("502-after"),
