@@ -3,6 +3,7 @@ package server_test
 import (
 	"encoding/base64"
 	"fmt"
+	"net/http"
 	"runtime"
 	"strings"
 	"testing"
@@ -23,6 +24,7 @@ func TestSmallRequestsDoNotAmplifyWork(t *testing.T) {
 
 	longID, manyLines := `{"id":"`+strings.Repeat("é", 1<<20)+`"}`, strings.Repeat("1\n", 8000)
 	long := "X-Long: " + strings.Repeat("k", 12000)
+	const manyHeaders = http.DefaultMaxHeaderValueCount - 10 // the client adds a few, and net/http refuses more
 	for _, c := range []struct{ path, body, header, code string }{
 		{records + strings.Repeat("idempotencyKeyFrom=each:/id&", 19), longID, long, "too-large"},
 		{records + strings.Repeat("idempotencyKeyFrom=body:/id&", 19), longID, long, "too-large"},
@@ -33,7 +35,7 @@ func TestSmallRequestsDoNotAmplifyWork(t *testing.T) {
 		{"/hooks/t", manyLines, long, "too-large"},
 	} {
 		headers := []string{contentTypeNDJSON, hookToken, c.header}
-		for c.header == "A: " && len(headers) < 1500 {
+		for c.header == "A: " && len(headers) < manyHeaders {
 			headers = append(headers, c.header)
 		}
 
