@@ -96,6 +96,41 @@ func TestKeyThatIsNotUTF8IsRefused(t *testing.T) {
 	expectEqual(t, 1, len(e.readRecords(partition).Records))
 }
 
+func TestEscapedKeyTakesPrecedenceOverTheHeader(t *testing.T) {
+	t.Parallel()
+	for path, body := range bodiesByKeyedRoute {
+		e := newEnv(t).unchecked()
+		partition := e.createTopic("t")
+
+		e.doJSON("POST", path, body, "Idempotency-Key: kö+ln, 50%").wantBodyContains(`"duplicate":false`)
+		for _, changed := range []string{"k\xf6+ln, 50%", "kÃ¶+ln, 50%"} {
+			e.doJSON("POST", path, body, "Idempotency-Key: "+changed, "Prefer: wait=0, key=k%c3%B6+ln%2c%2050%25").
+				wantBodyContains(`"duplicate":true`)
+		}
+		expectEqual(t, 1, len(e.readRecords(partition).Records))
+	}
+}
+
+func TestBadEscapedKeyIsRefused(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t).unchecked()
+	partition := e.createTopic("t")
+
+	for path, body := range bodiesByKeyedRoute {
+		for escaped, detail := range map[string]string{
+			"%c":                          "percent-encoded UTF-8",
+			"%f6":                         "percent-encoded UTF-8",
+			"a%0ab":                       "without control characters",
+			"":                            "key is empty",
+			strings.Repeat("%c3%b6", 128): "at most 255 bytes",
+		} {
+			e.doJSON("POST", path, body, "Idempotency-Key: a", "Prefer: key="+escaped).wantProblemDetail(malformed, detail)
+		}
+		e.doJSON("POST", path, body, "Prefer: key=%c3%b6").wantProblemDetail(malformed, "Idempotency-Key: is missing")
+	}
+	expectEqual(t, 0, len(e.readRecords(partition).Records))
+}
+
 // A substitute is a hash of the body, so it would miss a retry whose body has changed.
 func TestKeyThatIsNotUTF8IsPreferredToASubstitute(t *testing.T) {
 	t.Parallel()
