@@ -58,8 +58,7 @@ func rejectRepeatedFlags(command *kong.Context) error {
 
 		tracker, ok := f.Mapper.(*repeatedFlagTracker)
 		if ok && times[f] > 1 && len(slices.Compact(tracker.values[:times[f]])) > 1 {
-			return fmt.Errorf("--%s is given with different values, but takes only one; "+
-				"remove the others, or run the command once for each", f.Name)
+			return fmt.Errorf("--%s is given with different values, but takes only one", f.Name)
 		}
 	}
 	return nil
