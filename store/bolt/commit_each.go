@@ -55,10 +55,10 @@ func (s *Store) submitTogether(ctx context.Context, writes []pendingWrite, work 
 		return
 	}
 
-	pass, refusal := s.quickGate.Enter(ctx, writes[0].request.unit.Principal, work)
+	release, refusal := s.admitTogether(ctx, writes, work)
 	queued := s.enqueueEach(writes, refusal)
 	if len(queued) == 0 {
-		pass.Leave()
+		release()
 		return
 	}
 
@@ -66,9 +66,12 @@ func (s *Store) submitTogether(ctx context.Context, writes []pendingWrite, work 
 	last := queued[len(queued)-1].request
 	interrupted := s.waiter.wait(ctx, last.done)
 	if interrupted == nil {
-		pass.Leave()
+		release()
 	} else {
-		go releaseAdmissionPermitWhenDone(last.done, pass)
+		go func() {
+			<-last.done
+			release()
+		}()
 	}
 
 	for _, w := range queued {
@@ -80,6 +83,27 @@ func (s *Store) submitTogether(ctx context.Context, writes []pendingWrite, work 
 		}
 	}
 }
+
+// admitTogether waits until the writes are within their principal's limit, and the queue has space for all of them.
+// The caller must call release even after an error.
+func (s *Store) admitTogether(ctx context.Context, writes []pendingWrite, work int64) (release func(), err error) {
+	principal := writes[0].request.unit.Principal
+	workPass, err := s.quickGate.Enter(ctx, principal, work)
+	if err != nil {
+		return workPass.Leave, err
+	}
+
+	count := min(int64(len(writes)), maxQueuedByCommitEach(s.opts.QueueLength))
+	queuePass, err := s.eachGate.Enter(ctx, principal, count)
+	return func() {
+		queuePass.Leave()
+		workPass.Leave()
+	}, err
+}
+
+// maxQueuedByCommitEach leaves a quarter of the queue to single writes. With the default length, the rest holds more
+// than one commit group, so the next group fills while one is written.
+func maxQueuedByCommitEach(queueLength int) int64 { return int64(queueLength - queueLength/4) }
 
 // enqueueEach queues the writes whose caller is still authorized, and returns them. The others get their errors. If
 // refusal is not nil, it is the error of all.

@@ -111,3 +111,37 @@ func TestCommitEachOfOnePrincipalNeverDeadlocks(t *testing.T) {
 		t.Errorf("%d records are stored, want %d", got, calls*writes)
 	}
 }
+
+func TestCommitEachWaitsForSpaceInTheQueue(t *testing.T) {
+	t.Parallel()
+	const calls, writes = 10, 6
+	r := newRig(t, bolt.Options{QueueLength: 16})
+	p := r.createTopic("t", nil)
+	release := r.Block()
+
+	var all sync.WaitGroup
+	for call := range calls {
+		units := make([]store.Unit, writes)
+		for i := range units {
+			units[i] = keyedUnit(p, strconv.Itoa(call*writes+i), "x")
+		}
+		all.Go(func() {
+			if got := r.commitEach(ctx, units...); slices.Contains(got, string(store.CodeOverloaded)) {
+				t.Errorf("outcomes = %v, want every write stored", got)
+			}
+		})
+	}
+	r.waitUntil("two calls are queued", func() bool { return r.Queued() >= 2*writes })
+
+	single := r.startAppend(plain(p, 1))
+	r.waitUntil("a single append is queued too", func() bool { return r.Queued() > 2*writes })
+	release()
+	all.Wait()
+
+	if err := <-single; err != nil {
+		t.Errorf("single append = %v, want success", err)
+	}
+	if end := r.bounds(p).HighWatermark; end != calls*writes+1 {
+		t.Errorf("the partition ends at %d, want %d", end, calls*writes+1)
+	}
+}
