@@ -29,6 +29,9 @@ type AppendsItem struct {
 	// Up to 256 printable ASCII characters that a named producer stores atomically with the batch. An empty
 	// string counts as absent. Requires the `bookmarks` capability.
 	Bookmark string `json:"bookmark,omitzero" maxLength:"256"`
+	// The number of partitions with which you have chosen this one. If the topic has another number, a new batch is
+	// refused with offset-mismatch. 0 counts as absent. A gateway ignores this field.
+	PartitionCount int64 `json:"partitionCount,omitzero"`
 }
 
 // AppendsResponse says where the batches of a request are stored.

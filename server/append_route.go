@@ -3,7 +3,9 @@ package server
 import (
 	"context"
 	"net/http"
+	"strconv"
 
+	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/traits"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
@@ -15,6 +17,21 @@ import (
 
 func prefersPartitionByKey(r *http.Request) bool {
 	return preferHeaderContains(r, "partition", "by-key")
+}
+
+// preferredPartitionCount returns the number of partitions with which the client says that it has routed a batch, or 0.
+// A batch with sequence numbers cannot be moved, so it is refused if that number is outdated.
+func preferredPartitionCount(r *http.Request) (int, error) {
+	text, ok := preference(r, "partition-count")
+	if !ok {
+		return 0, nil
+	}
+
+	count, err := strconv.Atoi(text)
+	if err != nil || count < 0 {
+		return 0, problem.Malformed("Prefer", "partition-count must be a number of partitions")
+	}
+	return count, nil
 }
 
 // routeByKey moves a single append with an idempotency key to the partition of its key.

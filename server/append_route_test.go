@@ -133,3 +133,42 @@ func TestEngineLearnsTheAgeOfARetry(t *testing.T) {
 		e.doJSON("POST", path, body, "Oncelog-Retry-Age: -1").wantProblem(malformed)
 	}
 }
+
+func TestBatchWithAnOutdatedPartitionCountIsRefusedWithoutAFinding(t *testing.T) {
+	t.Parallel()
+	const fields = `"pid":%d,"epoch":0,"baseSeq":0,"records":[{"value":1}]`
+	for name, send := range map[string]func(e *env, pid int64, partition, count int) *response{
+		"alone": func(e *env, pid int64, partition, count int) *response {
+			return e.doJSON("POST", fmt.Sprintf("/topics/t/partitions/%d/batches", partition),
+				fmt.Sprintf("{"+fields+"}", pid), fmt.Sprint("Prefer: partition-count=", count))
+		},
+		"as an item": func(e *env, pid int64, partition, count int) *response {
+			item := fmt.Sprintf(`{"topic":"t","partition":%d,"partitionCount":%d,`+fields+"}", partition, count, pid)
+			return e.doJSON("POST", "/appends", appendsBody(item))
+		},
+		"in a transaction": func(e *env, _ int64, partition, count int) *response {
+			const body = `{"appends":[{"topic":"t","partition":%d,"partitionCount":%d,"records":[{"value":1}]}]}`
+			return e.doJSON("POST", "/transactions", fmt.Sprintf(body, partition, count), "Idempotency-Key: k")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newBoltEnv(t)
+			e.doJSON("PUT", "/topics/t", `{"partitions":4}`).wantStatus(201)
+			pid := decodeBody[openapi.ProducerID](e.doJSON("POST", "/producers", `{}`)).PID
+
+			send(e, pid, 1, 2).wantStatus(412)
+			send(e, pid, 7, 8).wantStatus(412)
+			send(e, pid, 1, 4).wantStatus(200)
+
+			expectEqual(t, 0, decodeBody[openapi.FindingList](e.get("/findings")).Open)
+		})
+	}
+}
+
+func TestPartitionCountMustBeANumber(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t)
+	e.doJSON("PUT", "/topics/t", `{}`).wantStatus(201)
+
+	e.doJSON("POST", keyedBatchPath, `{"records":[{"value":1}]}`, "Prefer: partition-count=four").wantStatus(400)
+}
