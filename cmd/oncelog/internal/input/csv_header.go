@@ -108,6 +108,11 @@ func (c *csvReader) setColumns(names []string) error {
 	if err := c.requireColumn("--key-from", c.opts.RecordKeyAt); err != nil {
 		return err
 	}
+	for _, pointer := range c.opts.KeyPartsAt {
+		if err := c.requireColumn("--idempotency-key-from", &pointer); err != nil {
+			return err
+		}
+	}
 	return c.requireColumn("--idempotency-key-from", c.opts.IdempotencyKeyAt)
 }
 

@@ -9,7 +9,7 @@ import (
 // An element of a JSON array is passed on while the rest of the array is still being written.
 func TestValuesAreNotHeldBack(t *testing.T) {
 	t.Parallel()
-	for _, c := range []Cmd{{Input: "values"}, {IdempotencyKeyFrom: "each:/id"}} {
+	for _, c := range []Cmd{{Input: "values"}, {IdempotencyKeyFrom: []string{"each:/id"}}} {
 		synctest.Test(t, func(t *testing.T) {
 			in, out := io.Pipe()
 			defer out.Close()
