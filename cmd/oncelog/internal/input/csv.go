@@ -17,6 +17,7 @@ type csvReader struct {
 	parser *csv.Reader
 
 	columns    []string // nil until the header is read; a column without a name has ""
+	prefixes   [][]byte // for each column, its name in quotes and a colon
 	headerLine int
 	// hasSeparator is false if the header has a single column, and nothing says which separator the file uses.
 	hasSeparator bool
@@ -179,9 +180,8 @@ func (c *csvReader) toJSON(fields []string) []byte {
 			continue
 		}
 
-		// Quoting fails only for invalid UTF-8, which csvLines refuses.
-		object, _ = jsontext.AppendQuote(append(object, separator), name)
-		object, _ = jsontext.AppendQuote(append(object, ':'), fields[i])
+		object = append(append(object, separator), c.prefixes[i]...)
+		object, _ = jsontext.AppendQuote(object, fields[i]) // fails only for invalid UTF-8, which csvLines refuses
 		separator = ','
 	}
 	return append(object, '}')

@@ -102,7 +102,8 @@ func (c *csvReader) setColumns(names []string) error {
 		}
 
 		indexByName[name] = i
-		c.columns = append(c.columns, name)
+		quoted, _ := jsontext.AppendQuote(nil, name) // fails only for invalid UTF-8, which csvLines refuses
+		c.columns, c.prefixes = append(c.columns, name), append(c.prefixes, append(quoted, ':'))
 	}
 
 	if err := c.requireColumn("--key-from", c.opts.RecordKeyAt); err != nil {

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/internal/bulk"
 )
 
 // This file holds all lines of an input to one format, JSON or text. If each line decided for itself, the version 1.10
@@ -58,7 +58,7 @@ func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
 	}
 
 	if isStorableJSON && (rd.lineFormat == jsonLines || rd.lineFormat == mixedLines) {
-		r.ValueFormat = producer.FormatJSON
+		r.ValueFormat = bulk.CheckedJSON
 	}
 	return nil
 }

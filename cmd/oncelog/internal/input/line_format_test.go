@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/internal/bulk"
 )
 
 // readFormats returns a letter for each record of an input, j for JSON and t for text.
@@ -19,7 +19,7 @@ func readFormats(o Options, input string) (formats string, _ error) {
 			return formats, nil
 		case err != nil:
 			return formats, err
-		case r.ValueFormat == producer.FormatJSON:
+		case r.ValueFormat == bulk.CheckedJSON:
 			formats += "j"
 		default:
 			formats += "t"

@@ -15,6 +15,8 @@ const (
 	// tightQuotaBacklogBytes replaces initialBacklogBytes once a quota has caused a long wait. It is enough to use up
 	// such a quota, and a record that waits behind more might run out of time.
 	tightQuotaBacklogBytes = 64 << 10
+	// backlogCheckBytes is how much is sent between two checks of the backlog, each of which reads the clock twice.
+	backlogCheckBytes = 2 << 10
 
 	// quotaBurst is how much of a quota the server lets an idle caller use at once.
 	quotaBurst = time.Second
