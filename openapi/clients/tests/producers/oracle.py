@@ -123,8 +123,16 @@ def _sequence_of(history, call):
     """Returns what the calls have in common that must stay in order, or None if this one is in no order."""
     if call.round.write.method != "send":
         return None
+    if history.scenario.producer != "unnamed":
+        return (call.record.sender,)
+
     # A client that has no name cannot fence the late requests of the one before it.
-    return call.record.sender, call.round.session if history.scenario.producer == "unnamed" else None
+    sequence = call.record.sender, call.round.session
+    if call.record.partition is not None or len(possible_partition_counts(history, call)) <= 1:
+        return sequence
+
+    # A record that is routed again can reach a partition that has stored later records of other keys before the change.
+    return (*sequence, call.record.key) if call.record.key else None
 
 
 @promise("docs/producers.md#choose-a-partition", "a record goes to the partition that it names, or to that of its key")

@@ -28,13 +28,13 @@ def _murmur2(data):
 def possible_partition_counts(history, call):
     """Returns the counts that may decide the partition of a call. See openapi/clients/README.md#sending.
 
-    The server routes an append with the current count. For other writes, the client keeps a count for minutes, which is
-    longer than a scenario takes, or until a key's partition has been missing.
+    The server routes an append with the current count, and refuses other writes if their count is outdated. Only a named
+    producer keeps its count for minutes, which is longer than a scenario takes, or until a key's partition has been missing.
     """
     round, topic = call.round, call.record.topic
     if history.scenario.producer == "resuming":
         states = history.states  # it keeps the count of the first run that has stored anything, which may be any run
-    elif round.write.method != "append":
+    elif history.scenario.producer == "named" and round.write.method != "append":
         states = history.states[_oldest_state_still_cached(round, topic) : round.last_state + 1]
     elif call.error and call.error.outcome == "unknown":
         states = history.states[round.first_state :]  # its request can arrive at any time

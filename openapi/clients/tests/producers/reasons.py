@@ -86,8 +86,9 @@ def missing_topic(history, call):
 
 
 def missing_partition(history, call):
-    """openapi/clients/README.md#sending: if a topic has lost partitions, some writes fail, and later ones do not."""
-    if call.error.code != "unknown-partition":
+    """openapi/clients/README.md#sending: if a topic has lost partitions, a write can fail unless it is routed again."""
+    is_routed_again = history.scenario.producer == "unnamed" and call.record.partition is None
+    if call.error.code != "unknown-partition" or is_routed_again:
         return False
 
     together = call.round.calls if call.round.write.method == "transaction" else [call]

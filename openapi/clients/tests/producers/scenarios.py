@@ -27,6 +27,34 @@ SCENARIOS = {
     "appends_follow_added_partitions_at_once": Scenario(
         [Write(method="append"), Grow(3), Write(records=16, method="append", senders=4)],
     ),
+    "sends_follow_added_partitions_at_once": Scenario([Write(), Grow(3), Write(records=24, then="close")]),
+    "transactions_follow_added_partitions_at_once": Scenario(
+        [Write(method="transaction"), Grow(3), Write(records=6, method="transaction")],
+    ),
+    # The records of several old partitions meet in one new partition, where they must be in the order of their sends.
+    "sends_follow_a_topic_with_fewer_partitions": Scenario(
+        [Write(records=24), Delete(), Create(2), Write(records=200, size=200, waves=4, pause=0.002, then="flush")],
+        partitions=12,
+        batch_bytes=1000,
+    ),
+    "sends_without_keys_follow_a_topic_with_fewer_partitions": Scenario(
+        [Write(routing="none"), Delete(), Create(1), Write(records=24, routing="none", size=200)],
+        partitions=20,
+        batch_bytes=1000,
+    ),
+    # The first batch is stored with the old count, so its retry is a duplicate. Only those behind it are routed again.
+    "partitions_are_added_after_a_lost_response": Scenario(
+        [
+            Write(),
+            Write(records=60, routing="one key", size=200, waves=3, faults=["lose-response"], meanwhile=[Grow(4)]),
+        ],
+        batch_bytes=1000,
+    ),
+    "partitions_are_added_before_a_combined_request": Scenario(
+        [Write(records=48, senders=3, target="combined", faults=["lose-request"], meanwhile=[Grow(1)])],
+        topics=2,
+        partitions=12,
+    ),
     # The failure of the first record is still unread when the second is sent.
     "topic_is_created_after_a_failed_send": Scenario(
         [Write(records=2, waves=2, pause=0, creates=1, then="flush")],
