@@ -149,7 +149,7 @@ func (e *Engine) Troubles() []store.Trouble {
 	var out []store.Trouble
 	for k := range e.gaps.byProducer {
 		if g := e.gaps.newestVisible(k); g != nil {
-			out = append(out, g.Trouble)
+			out = append(out, g.report())
 		}
 	}
 
