@@ -31,8 +31,9 @@ const sortedProducerTokenPrefix = "f"
 // it.
 type producerListRow struct {
 	store.ProducerSummary
-	counters store.Counters
-	sortKey  [2]int64 // value of the sort field, then the producer ID; both negated for descending order
+	counters   store.Counters
+	hasTrouble bool     // set only for the filter "refused"
+	sortKey    [2]int64 // value of the sort field, then the producer ID; both negated for descending order
 }
 
 // producerSortKeys maps each value of the sort parameter to the function that extracts that field from a
@@ -64,7 +65,7 @@ var producerStateFilters = map[string]func(p *producerListRow, now time.Time) bo
 	"active": func(p *producerListRow, now time.Time) bool { return now.Sub(p.LastTimestamp) < producerActiveWindow },
 	"idle":   func(p *producerListRow, now time.Time) bool { return now.Sub(p.LastTimestamp) >= producerActiveWindow },
 	"refused": func(p *producerListRow, _ time.Time) bool {
-		return p.counters.OutOfOrder+p.counters.Fenced+p.counters.Reused > 0
+		return p.hasTrouble || p.counters.OutOfOrder+p.counters.Fenced+p.counters.Reused > 0
 	},
 }
 
@@ -76,6 +77,7 @@ type producerListQuery struct {
 	topic       string                                       // topic to filter by; "" matches all
 	pid         int64                                        // producer ID to filter by; -1 matches all
 	search      string                                       // part of an ID, or of a name in lower case; "" matches all
+	state       string                                       // the name of stateFilter
 	stateFilter func(p *producerListRow, now time.Time) bool // nil matches producers in any state
 	limit       int
 	after       []int64 // sortKey of the last producer on the previous page; nil for the first page
@@ -107,7 +109,7 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 		p.search = strings.ToLower(v)
 	}
 	if v, ok := q.stringParam("state"); ok {
-		p.stateFilter = producerStateFilters[v]
+		p.state, p.stateFilter = v, producerStateFilters[v]
 		if p.stateFilter == nil {
 			q.addError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
 		}
@@ -157,11 +159,20 @@ func (p *producerListQuery) findPage(
 		size = min(size, p.limit+1)
 	}
 
+	// The counters lack overlaps, expiries, and the gaps from before a restart.
+	hasTrouble := map[int64]bool{}
+	if p.state == "refused" {
+		troubles := o.Troubles()
+		for i := range troubles {
+			hasTrouble[troubles[i].Producer.ID] = true
+		}
+	}
+
 	for {
 		sums, err := st.Producers(ctx, p.topic, after, size)
 		for _, s := range sums {
 			after = s.ID
-			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil)}
+			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil), hasTrouble: hasTrouble[s.ID]}
 			row.sortKey = [2]int64{p.sign * p.key(&row), p.sign * s.ID}
 
 			otherProducer := p.pid >= 0 && s.ID != p.pid
