@@ -79,8 +79,14 @@ func newRejectedWebhookIncident(topic, detail string) status.Incident {
 		Topic:  topic,
 		Urgent: incidentAttentionPeriod,
 		Sentence: func(named string, times int64) string {
-			return fmt.Sprintf("%s refused for %s: %s.",
-				pluralize(times, "webhook was", "webhooks were"), describeTopic(named), detail)
+			return fmt.Sprintf("%s refused for %s", pluralize(times, "webhook was", "webhooks were"), describeTopic(named))
+		},
+		Reason: detail,
+		Quote: func(f *openapi.Finding, reason string, times int64) {
+			if times < f.Times {
+				f.Sentence += fmt.Sprintf(", %s of them for this reason", status.Grouped(times))
+			}
+			f.Sentence += ": " + reason + "."
 		},
 		Advice: status.Command("source show", "", topic) + " lists the reasons. " +
 			"Fix the cause, and then have the sender resend the events, because not every sender retries by itself.",

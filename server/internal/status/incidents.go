@@ -33,6 +33,10 @@ type Incident struct {
 	// Sentence formats the alert's message, given the total count of all its incidents so far.
 	Sentence func(topic string, times int64) string
 	Advice   string
+	// Reason is why a request was refused, if that can differ within a series. Quote then adds the commonest reason to
+	// the finding, given how many of the finding's incidents had it.
+	Reason string
+	Quote  func(f *openapi.Finding, reason string, times int64)
 	// Refusal is set if the incident is a rejected request, whose successful retry resolves the incident early;
 	// see [Retries].
 	Refusal *Refusal
@@ -57,6 +61,8 @@ type incidentSeries struct {
 	Incident
 	first, last      time.Time
 	times            int64
+	reasons          reasonCounts
+	wasRetried       bool       // whether every rejected request was sent again and accepted
 	ended            bool       // whether the alert was resolved by End, or by the deletion of its topic
 	topicExisted     bool       // whether the topic existed when it was last checked
 	refusals         []*Refusal // the rejected requests that a successful retry can resolve
@@ -100,6 +106,9 @@ func (l *Incidents) Note(now time.Time, in Incident) (first bool) {
 	s.Incident = in
 	s.last = now
 	s.times += max(in.Count, 1)
+	if in.Quote != nil {
+		s.reasons.add(in.Reason)
+	}
 	if in.Refusal != nil && len(s.refusals) < maxRefusalsPerSeries {
 		s.refusals = append(s.refusals, in.Refusal)
 	} else {
@@ -192,12 +201,10 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 			level = LevelOver
 			// The alert ended before its timeout, which means that every rejected request was retried
 			// successfully.
-			if !s.ended && now.Sub(s.first) < s.Urgent {
-				s.Advice = "The refused requests were sent again and accepted. There is nothing to do."
-			}
+			s.wasRetried = s.wasRetried || !s.ended && now.Sub(s.first) < s.Urgent
 		}
 
-		out = append(out, openapi.Finding{
+		f := openapi.Finding{
 			Level:    level,
 			Code:     s.Code,
 			Topic:    s.Topic,
@@ -206,7 +213,15 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 			Times:    s.times,
 			Sentence: s.Sentence(s.Topic, s.times),
 			Advice:   s.Advice,
-		})
+		}
+		if s.Quote != nil {
+			commonest := s.reasons.commonest()
+			s.Quote(&f, commonest.text, commonest.times)
+		}
+		if s.wasRetried {
+			f.Advice = "The refused requests were sent again and accepted. There is nothing to do."
+		}
+		out = append(out, f)
 	}
 	return out
 }

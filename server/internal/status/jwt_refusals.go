@@ -50,9 +50,10 @@ func (m *Monitor) recordRefusedJWT(p *openapi.Problem) {
 	code, status := p.Code, p.Status
 	m.refused.addRoutine(code)
 	m.refusedJWTs.Note(m.config.Now(), Incident{
-		Code: code,
-		Advice: "A few are normal if many users or devices send records, so these do not fail the health check. " +
-			"The last response said: " + problem.Shorten(p.Detail),
+		Code:   code,
+		Advice: "A few are normal if many users or devices send records, so these do not fail the health check.",
+		Reason: problem.Shorten(p.Detail),
+		Quote:  quoteAnswerInAdvice,
 		Sentence: func(_ string, times int64) string {
 			if times == 1 {
 				return fmt.Sprintf("One append with a JWT was refused: %d %s.", status, code)

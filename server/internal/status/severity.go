@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/store"
 )
 
 // severity ranks the status-page alerts that have the warning level, [LevelAttention]. Higher values are worse.
@@ -14,7 +15,8 @@ const (
 	severityMaintenance severity = iota // Maintenance is needed, but appends and delivery work normally.
 	severityDeadLetters                 // Dead letters await an operator, but block no other records.
 	severityDelay                       // Records are delivered late, or some record keys are blocked.
-	severityLoss                        // Some records were rejected, dropped or missed, or are at risk of that.
+	severityRefusal                     // Some records were refused. Their senders were told, and may send them again.
+	severityLoss                        // Some records are missing, were dropped or missed, or are at risk of that.
 	severityStalled                     // A consumer makes no progress in at least one partition.
 	severityOutage                      // An outbound or inbound webhook fails for every request.
 	severityServerDown                  // The server itself cannot serve requests.
@@ -39,9 +41,10 @@ func findingSeverity(f *openapi.Finding) severity {
 		return severityDelay
 	case known:
 		return use.severity
-	case f.Times > 0:
-		// This alert has an API error code, and counts rejected requests. Their records may be lost.
+	case f.Code == string(store.CodeOutOfOrderSequence):
 		return severityLoss
+	case f.Times > 0: // This alert has an API error code, and counts rejected requests.
+		return severityRefusal
 	}
 	return severityServerDown // The remaining alerts say why the server is not ready.
 }

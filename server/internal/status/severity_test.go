@@ -14,6 +14,7 @@ func TestWorstFindingGetsTheHeadline(t *testing.T) {
 		{Level: LevelAttention, Code: "draining"},
 		{Level: LevelAttention, Code: CodePushBlocked, Cause: openapi.CauseTargetFails},
 		{Level: LevelAttention, Code: CodePushLeftPaused},
+		{Level: LevelAttention, Code: "out-of-order-sequence", Times: 1},
 		{Level: LevelAttention, Code: "unknown-topic", Times: 1},
 		{Level: LevelAttention, Code: CodePushBlocked, Cause: openapi.CauseKeysFail},
 		{Level: LevelAttention, Code: CodeDeadLetters, Times: 1},

@@ -100,7 +100,7 @@ function keepFlagsWhole(text) {
  */
 export function splitAdvice(advice, finding) {
   // Quoted texts, and what follows these words, can come from a stranger, and must not become a command to copy.
-  const [own, answer = ""] = advice.split(/( The last answer said: .*)/s);
+  const [own, answer = ""] = advice.split(/( The (?:last answer|commonest answer \([\d,]+ of [\d,]+\)) said: .*)/s);
   const parts = [""];
   [...localTimes(own).split(quotation), answer].forEach((piece, i) => {
     const [prose, ...rest] = i % 2 === 0 ? piece.split(commandPattern(finding)) : [piece];
