@@ -47,7 +47,8 @@ func (w *Worker) Resend(ctx context.Context, t *Target, r *Record, id string) At
 
 // ResendFound redelivers one record to the worker's current target. Unlike [Worker.Resend], it calls find to
 // load the record only after waiting for the concurrency and rate limits, so a record that is erased during the
-// wait is not sent. If find returns no record, nothing is sent and the attempt is nil.
+// wait is not sent. If find returns no record, nothing is sent and the attempt is nil. Once the request to the
+// target has begun, it finishes even if ctx is cancelled.
 func (w *Worker) ResendFound(
 	ctx context.Context, partition int, find func(*Target) (r *Record, id string, err error),
 ) (*Attempt, error) {
@@ -81,11 +82,20 @@ func (w *Worker) resend(
 	if r == nil || err != nil {
 		return nil, err
 	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+
+	// The target may accept the record although the caller has gone, so only closing the worker ends the request.
+	posting, cancelPosting := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancelPosting()
+	stopPosting := context.AfterFunc(w.requestCtx, cancelPosting) //nolint:contextcheck // as above
+	defer stopPosting()
 
 	w.mu.Lock()
 	request, _ := w.limiter.admitRequest(time.Now(), time.Now())
 	w.mu.Unlock()
-	a = new(w.opts.Client.post(ctx, t, &w.opts.Name, r, cmp.Or(id, w.opts.webhookID(r))))
+	a = new(w.opts.Client.post(posting, t, &w.opts.Name, r, cmp.Or(id, w.opts.webhookID(r))))
 	a.requestNumber = request
 	return a, nil
 }
