@@ -19,6 +19,8 @@ type Partition struct {
 	// The number of batches that arrived out of order, and are waiting for batches with earlier sequence
 	// numbers.
 	Parked int `json:"parked" validate:"required" example:"0"`
+	// The number of records between earliestOffset and nextOffset that were erased; absent if there are none.
+	Erased int64 `json:"erased,omitzero" example:"0"`
 }
 
 // PartitionList is a page of a topic's partitions, sorted by number.

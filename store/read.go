@@ -153,7 +153,8 @@ type PartitionInfo struct {
 	Bounds
 	Bytes     int64
 	Segments  []Segment
-	Producers int // number of unexpired producers
+	Producers int   // number of unexpired producers
+	Erased    int64 // number of erased records at or after Earliest; see [Local.Erase]
 	// Damage describes the corruption that took the partition out of service, or is empty for a healthy
 	// partition. If it is set, Segments and Bytes may be incomplete.
 	Damage string

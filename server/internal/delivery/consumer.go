@@ -2,6 +2,7 @@ package delivery
 
 import (
 	"context"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
@@ -57,4 +58,26 @@ func (w *Watcher) Forget(ctx context.Context, st store.Engine, topic, consumer s
 		_ = w.settings.remove(ctx, id)
 	}
 	w.outdated.Store(true)
+}
+
+// maxPauseBetweenClaims is how long a running worker may hold no lease between two claims.
+const maxPauseBetweenClaims = 3 * time.Second
+
+// LacksWorker reports whether no worker holds a partition of a consumer, is asking for records, or has just done so.
+func (w *Watcher) LacksWorker(c *store.Consumer) bool {
+	var lastActive time.Time
+	for i := range c.Partitions {
+		p := &c.Partitions[i]
+		if p.Holder != "" {
+			return false
+		}
+		lastActive = latestTime(lastActive, p.CommittedAt) // the worker may use another gateway
+	}
+
+	isClaiming := false
+	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(a *workerActivity) {
+		isClaiming = len(a.claims) > 0
+		lastActive = latestTime(lastActive, a.lastSeen)
+	})
+	return !isClaiming && w.config.Now().Sub(lastActive) > maxPauseBetweenClaims
 }
