@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/oncelog/oncelog/openapi"
+	"github.com/oncelog/oncelog/server/access"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
@@ -14,11 +16,17 @@ import (
 // @Tags			service
 // @Description	Lists the findings (alerts) of the status page, most severe first. The response can take up to three seconds, while the server checks its consumers. Use `check=true` for an uptime monitor. Do not use it as a load balancer's health check, because a single dead letter would take the server out of service.
 // @Description	A monitor can send its token as the password in HTTP Basic authentication. With `check=true`, unknown query parameters are ignored. Otherwise only cache-busting parameters are ignored, so that a misspelling of `check` is rejected.
+// @Description	The scope `consume` must be for all topics. With `inspect` or `admin` for only some topics, the list has only the findings about those.
 // @Param			check	query		bool				false	"If true, respond with 503 `not-ready` while a finding needs attention, or if the server could not complete its checks"	default(false)
 // @Success		200		{object}	openapi.FindingList	"The findings"
 // @Failure	default	{object}	openapi.Problem	"malformed-request, not-ready, overloaded"
 // @Router			/findings [get]
 func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
+	isVisible, err := findingsVisibleTo(x.Caller)
+	if err != nil {
+		return err
+	}
+
 	q := parseQuery(r.URL.RawQuery)
 	check := q.boolParam("check")
 	for i := range q.params {
@@ -37,7 +45,7 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	unwatch := s.monitor.Watch()
 	defer unwatch()
 
-	list, err := s.monitor.List(r.Context())
+	list, err := s.monitor.List(r.Context(), isVisible)
 	if err != nil {
 		return err
 	}
@@ -46,6 +54,18 @@ func (s *Server) listFindings(x *request.Exchange, r *http.Request) error {
 	}
 
 	return x.JSON(http.StatusOK, list)
+}
+
+// findingsVisibleTo returns a filter for the findings that a caller may see, or fails if there can be none. Findings
+// about the whole server need a scope for all topics.
+func findingsVisibleTo(caller *access.Caller) (func(*openapi.Finding) bool, error) {
+	refusal := caller.MayAll(access.Read)
+	if refusal != nil && caller.May(access.Inspect) != nil {
+		return nil, refusal
+	}
+
+	seesAll := refusal == nil
+	return func(f *openapi.Finding) bool { return seesAll || caller.MayTopic(access.Inspect, f.Topic) == nil }, nil
 }
 
 var (

@@ -36,10 +36,11 @@ func (s *Server) findKeyForCaller(
 		return p, ack, err
 	case !slices.Contains(owners, topicKeyOwner):
 		return p, ack, newUnknownOwnKeyError(caller.Name, topic)
-	case caller.MayTopic(access.Admin, topic) != nil:
-		return p, ack, newUnknownTopicKeyError(topic, "an admin can also search the keys of callers that have their own")
+	case caller.MayTopic(access.Inspect, topic) != nil:
+		return p, ack, newUnknownTopicKeyError(topic,
+			"the scopes inspect and admin can also search the keys of callers that have their own")
 	}
-	return p, ack, s.explainUnknownKeyToAdmin(ctx, keys, topic, key)
+	return p, ack, s.explainUnknownKeyWithOwners(ctx, keys, topic, key)
 }
 
 // keyOwnersToSearch returns whose idempotency keys a caller's lookup searches, in that order.
@@ -71,9 +72,9 @@ func (s *Server) findKeyOfOwner(
 	return p, ack, newUnknownOwnKeyError(owner, topic)
 }
 
-// explainUnknownKeyToAdmin returns the error for a key that the topic's keys lack. It names the callers whose own keys
-// have it.
-func (s *Server) explainUnknownKeyToAdmin(ctx context.Context, keys store.Local, topic, key string) error {
+// explainUnknownKeyWithOwners returns the error for a key that the topic's keys lack. It names the callers whose own
+// keys have it.
+func (s *Server) explainUnknownKeyWithOwners(ctx context.Context, keys store.Local, topic, key string) error {
 	const howToSearch = "give a story the parameter owner, as in oncelog story --owner NAME"
 
 	var owners []string

@@ -11,13 +11,15 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server"
+	"github.com/oncelog/oncelog/server/access"
 )
 
 // routeAccess says who may use each route. It is independent of the server's table, so that a route is left open
 // only if both are wrong.
 //
 // "open" needs no token, and "any" needs any token. The other rules list scopes, and the topics that the scope must
-// cover: "some" (any topic), "topic" (the one in the path) or "all".
+// cover: "some" (any topic), "topic" (the one in the path) or "all". Two rules can be joined with "or". The scope admin
+// includes the others.
 var routeAccess = map[string]string{
 	"GET /":                 "open",
 	"GET /static/{file}":    "open",
@@ -34,47 +36,47 @@ var routeAccess = map[string]string{
 	"GET /version":  "any",
 	"POST /tickets": "any",
 	"GET /topics":   "any",
-	"GET /metrics":  "consume all",
-	"GET /findings": "consume all",
-	"GET /events":   "consume all",
+	"GET /metrics":  "consume,inspect all",
+	"GET /findings": "consume all or inspect some",
+	"GET /events":   "consume,inspect all",
 
 	"POST /producers":              "produce some",
-	"GET /producers":               "consume all",
-	"GET /producer-blocks":         "produce,consume some",
-	"GET /producers/{producer}":    "consume all", // for another principal's id
+	"GET /producers":               "consume,inspect all",
+	"GET /producer-blocks":         "produce,consume,inspect some",
+	"GET /producers/{producer}":    "consume,inspect all", // for another principal's id
 	"PUT /producers/{producer}":    "produce some",
 	"DELETE /producers/{producer}": "produce some",
 
-	"GET /producers/{producer}/bookmarks": "consume all", // for another principal's id
+	"GET /producers/{producer}/bookmarks": "consume,inspect all", // for another principal's id
 
 	"POST /topics":           "admin topic",
-	"GET /topics/{topic}":    "produce,consume topic",
+	"GET /topics/{topic}":    "produce,consume,inspect topic",
 	"PUT /topics/{topic}":    "admin topic",
 	"PATCH /topics/{topic}":  "admin topic",
 	"DELETE /topics/{topic}": "admin topic",
 
 	"POST /topics/{topic}/close":                                    "admin topic",
 	"POST /topics/{topic}/records":                                  "produce topic",
-	"GET /topics/{topic}/records":                                   "consume topic",
-	"GET /topics/{topic}/export.csv":                                "consume topic",
-	"GET /topics/{topic}/export.csv.gz":                             "consume topic",
-	"GET /topics/{topic}/export.ndjson.gz":                          "consume topic",
-	"GET /topics/{topic}/export.ndjson":                             "consume topic",
+	"GET /topics/{topic}/records":                                   "consume,inspect topic",
+	"GET /topics/{topic}/export.csv":                                "consume,inspect topic",
+	"GET /topics/{topic}/export.csv.gz":                             "consume,inspect topic",
+	"GET /topics/{topic}/export.ndjson.gz":                          "consume,inspect topic",
+	"GET /topics/{topic}/export.ndjson":                             "consume,inspect topic",
 	"GET /topics/{topic}/keys/{key}":                                "produce topic",
-	"GET /topics/{topic}/partitions":                                "produce,consume topic",
-	"GET /topics/{topic}/partitions/{partition}":                    "produce,consume topic",
+	"GET /topics/{topic}/partitions":                                "produce,consume,inspect topic",
+	"GET /topics/{topic}/partitions/{partition}":                    "produce,consume,inspect topic",
 	"POST /topics/{topic}/partitions/{partition}/batches":           "produce topic",
-	"GET /topics/{topic}/partitions/{partition}/batches":            "consume topic",
-	"GET /topics/{topic}/partitions/{partition}/records":            "consume topic",
+	"GET /topics/{topic}/partitions/{partition}/batches":            "consume,inspect topic",
+	"GET /topics/{topic}/partitions/{partition}/records":            "consume,inspect topic",
 	"DELETE /topics/{topic}/partitions/{partition}/records":         "admin topic",
 	"POST /topics/{topic}/partitions/{partition}/erase":             "admin topic",
 	"POST /topics/{topic}/partitions/{partition}/roll":              "admin topic",
-	"GET /topics/{topic}/partitions/{partition}/producers":          "consume topic",
-	"GET /topics/{topic}/partitions/{partition}/producers/{pid}":    "consume topic", // for another principal's id
+	"GET /topics/{topic}/partitions/{partition}/producers":          "consume,inspect topic",
+	"GET /topics/{topic}/partitions/{partition}/producers/{pid}":    "consume,inspect topic", // for another principal's id
 	"DELETE /topics/{topic}/partitions/{partition}/producers/{pid}": "admin topic",
 
-	"GET /topics/{topic}/consumers":                                   "consume topic",
-	"GET /topics/{topic}/consumers/{consumer}":                        "consume topic",
+	"GET /topics/{topic}/consumers":                                   "consume,inspect topic",
+	"GET /topics/{topic}/consumers/{consumer}":                        "consume,inspect topic",
 	"PATCH /topics/{topic}/consumers/{consumer}":                      "consume topic",
 	"DELETE /topics/{topic}/consumers/{consumer}":                     "consume topic",
 	"POST /topics/{topic}/consumers/{consumer}/claim":                 "consume topic",
@@ -88,32 +90,36 @@ var routeAccess = map[string]string{
 	"PATCH /topics/{topic}/source":                     "admin topic",
 	"GET /topics/{topic}/source":                       "admin topic",
 	"DELETE /topics/{topic}/source":                    "admin topic",
-	"GET /topics/{topic}/source/keys/{key}":            "consume topic",
+	"GET /topics/{topic}/source/keys/{key}":            "consume,inspect topic",
 	"PUT /topics/{topic}/consumers/{consumer}/push":    "admin topic",
 	"PATCH /topics/{topic}/consumers/{consumer}/push":  "admin topic",
 	"GET /topics/{topic}/consumers/{consumer}/push":    "admin topic",
 	"DELETE /topics/{topic}/consumers/{consumer}/push": "admin topic",
 
 	"POST /topics/{topic}/consumers/{consumer}/push/resend":          "admin topic",
-	"GET /topics/{topic}/consumers/{consumer}/dead-letters":          "admin topic",
+	"GET /topics/{topic}/consumers/{consumer}/dead-letters":          "inspect topic",
 	"POST /topics/{topic}/consumers/{consumer}/dead-letters/dismiss": "admin topic",
 	"POST /topics/{topic}/consumers/{consumer}/dead-letters/retry":   "admin topic",
-	"GET /topics/{topic}/story":                                      "consume topic",
+	"GET /topics/{topic}/story":                                      "consume,inspect topic",
 
 	"POST /tidy":      "admin all",
 	"GET /backup":     "admin all",
 	"POST /snapshots": "admin all",
-	"GET /snapshots":  "consume all",
-	"GET /snapshots/{topic}/{partition}/{offset}":         "consume topic",
+	"GET /snapshots":  "consume,inspect all",
+	"GET /snapshots/{topic}/{partition}/{offset}":         "consume,inspect topic",
 	"DELETE /snapshots/{topic}/{partition}/{offset}":      "admin topic",
 	"POST /snapshots/{topic}/{partition}/{offset}/verify": "admin topic",
 }
 
 // ruleAllows reports whether a rule of routeAccess admits a caller with one scope and one topic prefix. The empty
-// prefix covers all topics.
+// prefix covers all topics, and one that ends with $ only the topic of that name.
 func ruleAllows(rule, scope, prefix, topic string) bool {
 	if rule == "open" || rule == "any" {
 		return true
+	}
+
+	if first, second, hasTwo := strings.Cut(rule, " or "); hasTwo {
+		return ruleAllows(first, scope, prefix, topic) || ruleAllows(second, scope, prefix, topic)
 	}
 
 	scopes, about, _ := strings.Cut(rule, " ")
@@ -124,7 +130,7 @@ func ruleAllows(rule, scope, prefix, topic string) bool {
 
 	switch about {
 	case "topic":
-		return has && strings.HasPrefix(topic, prefix)
+		return has && strings.HasPrefix(topic+"$", prefix)
 	case "all":
 		return has && prefix == ""
 	}
@@ -140,14 +146,11 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 	l.doJSON("POST", "/producers", "", l.root).wantStatus(201)
 
 	callers := []struct{ scope, prefix, header string }{}
-	for _, scope := range []string{"produce", "consume", "admin"} {
-		for _, prefix := range []string{"", "orders.", "other."} {
-			prefixes := []string{prefix}
-			if prefix == "" {
-				prefixes = nil
-			}
+	for _, scope := range []string{"produce", "consume", "inspect", "admin"} {
+		for _, prefix := range []string{"", "orders.", "other.", "orders.eu$", "orders$"} {
+			text := strings.TrimSuffix(scope+":"+prefix, ":")
 			callers = append(callers, struct{ scope, prefix, header string }{
-				scope, prefix, l.token(t, scope+" "+prefix, scope, prefixes...),
+				scope, prefix, l.token(t, text, text),
 			})
 		}
 	}
@@ -182,7 +185,7 @@ func TestEveryRouteAsksForItsScope(t *testing.T) {
 		for _, c := range callers {
 			got := status(c.header)
 			if want := ruleAllows(rule, c.scope, c.prefix, topic); (got != 403) != want || got == 401 {
-				t.Errorf("%s with scope %s for %q* = %d, want allowed: %t", route, c.scope, c.prefix, got, want)
+				t.Errorf("%s with scope %s for %q = %d, want allowed: %t", route, c.scope, c.prefix, got, want)
 			}
 		}
 		return nil
@@ -280,6 +283,30 @@ func TestListedTopics(t *testing.T) {
 	}
 }
 
+func TestScopeForOneTopicListsOnlyThatTopic(t *testing.T) {
+	t.Parallel()
+	l := newAuthEnv(t)
+	for _, name := range []string{"pay", "payments", "payments-cards", "payments.eu.1", "payments.us.1", "refunds"} {
+		l.createTopic(name)
+	}
+	caller := l.grant(t, access.Grant{Scopes: []string{"consume:payments$", "inspect:payments.us.", "produce:refunds$"}})
+
+	var names []string
+	for path := "/topics?limit=1"; ; {
+		page := decodeBody[openapi.TopicList](l.get(path, caller).wantStatus(200))
+		names = append(names, page.Items[0].Name)
+		if page.NextPageToken == nil {
+			break
+		}
+		path = "/topics?limit=1&pageToken=" + *page.NextPageToken
+	}
+	expectEqual(t, "payments payments.us.1 refunds", strings.Join(names, " "))
+
+	l.get("/limits", caller).wantStatus(200).wantBodyContains(`"permissions":[{"scopes":["consume"],"topic":"payments"},` +
+		`{"scopes":["inspect"],"topicPrefix":"payments.us."},{"scopes":["produce"],"topic":"refunds"}]`)
+	l.get("/limits", l.root).wantStatus(200).wantBodyContains(`"permissions":[{"scopes":["admin"],"topicPrefix":""}]`)
+}
+
 // Every route refuses an unknown parameter, including the routes that take none.
 func TestUnknownParameters(t *testing.T) {
 	t.Parallel()
@@ -288,8 +315,8 @@ func TestUnknownParameters(t *testing.T) {
 
 	names := strings.NewReplacer("{topic}", "t", "{partition}", "0", "{offset}", "0", "{pid}", "0", "{producer}", "p",
 		"{consumer}", "c", "{key}", "k")
-	for route, access := range routeAccess {
-		if access == "open" || route == "GET /metrics" {
+	for route, rule := range routeAccess {
+		if rule == "open" || route == "GET /metrics" {
 			continue
 		}
 		method, path, _ := strings.Cut(names.Replace(route), " ")

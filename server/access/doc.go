@@ -2,7 +2,7 @@
 // control.go, and then at [Caller] in caller.go.
 //
 // A caller presents a static bearer token, a JSON Web Token (JWT) or a TLS client certificate. Its [Grant] holds its
-// scopes (produce, consume, admin), topic prefixes, expiry time and quotas. All grants are stored in one file.
+// scopes (produce, consume, inspect, admin), topics, expiry time and quotas. All grants are stored in one file.
 // `oncelog token` writes the file, and [Control] reloads it when it changes, so creating or revoking a token needs no
 // restart.
 //

@@ -25,8 +25,8 @@ func TestRefusalNamesTheScopeIfAPrefixFits(t *testing.T) {
 	for want, err := range map[string]error{
 		`scope consume for topic "inbox.a"; the caller has it only for other topics`:     anna.MayTopic(access.Consume, "inbox.a"),
 		`scope produce for topic "feed.anna.a"; the caller has it only for other topics`: anna.MayTopic(access.Produce, "feed.anna.a"),
-		`scope consume for all topics; the caller has it only for some topic prefixes`:   anna.MayAll(access.Consume),
-		`topic prefixes do not cover topic "feed.ben.a"`:                                 anna.MayTopic(access.Consume, "feed.ben.a"),
+		`scope consume for all topics; the caller has it only for some topics`:           anna.MayAll(access.Consume),
+		`topics and prefixes do not cover topic "feed.ben.a"`:                            anna.MayTopic(access.Consume, "feed.ben.a"),
 	} {
 		wantDetailSuffix(t, wantCode(t, err, access.CodeForbidden), want)
 	}

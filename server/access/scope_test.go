@@ -92,13 +92,13 @@ func TestBadPrefixesOfScopes(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t)
 	for want, g := range map[string]access.Grant{
-		"no topic prefix after":   {Scopes: []string{"consume:"}},
-		"consume:orders,consume:": {Scopes: []string{"consume:a", "b"}},
-		`"a/b" cannot be`:         {Scopes: []string{"consume:a/b"}},
-		`"{sub}." cannot be`:      {Scopes: []string{"consume:{sub}."}},
-		`"" cannot be`:            {Scopes: []string{"consume"}, TopicPrefixes: []string{"a", ""}},
-		"would have no effect":    {Scopes: []string{"consume:a"}, TopicPrefixes: []string{"b"}},
-		"more than 100 topic":     {Scopes: slices.Repeat([]string{"consume:a"}, 101)},
+		"no topic or prefix after": {Scopes: []string{"consume:"}},
+		"consume:orders,consume:":  {Scopes: []string{"consume:a", "b"}},
+		`"a/b" cannot be`:          {Scopes: []string{"consume:a/b"}},
+		`"{sub}." cannot be`:       {Scopes: []string{"consume:{sub}."}},
+		`"" cannot be`:             {Scopes: []string{"consume"}, TopicPrefixes: []string{"a", ""}},
+		"would have no effect":     {Scopes: []string{"consume:a"}, TopicPrefixes: []string{"b"}},
+		"more than 100 topic":      {Scopes: slices.Repeat([]string{"consume:a"}, 101)},
 	} {
 		if _, _, err := e.file.CreateToken(g, e.now()); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.50q gives the error %v, want one with %q", g.Scopes, err, want)

@@ -10,7 +10,7 @@ import (
 func TestWorkerCannotWriteToItsOwnInput(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
-	for _, topic := range []string{"payments", "invoices", "other"} {
+	for _, topic := range []string{"payments", "payments-cards", "invoices", "other"} {
 		g.createTopic(topic, 1, openapi.TopicConfig{})
 
 		// consume reads nothing from an empty topic, and so would not be refused.
@@ -24,6 +24,7 @@ func TestWorkerCannotWriteToItsOwnInput(t *testing.T) {
 		"consume payments": exitOK, "produce payments": exitFailure,
 		"produce invoices": exitOK, "consume invoices": exitFailure,
 		"consume other": exitFailure, "produce other": exitFailure,
+		"consume payments-cards": exitFailure,
 	} {
 		code, _, output := g.runWithInput("1\n", append(strings.Fields(command), "--token-file", tokenFile)...)
 		if code != want || strings.Contains(output, "forbidden") != (want == exitFailure) {
@@ -32,6 +33,6 @@ func TestWorkerCannotWriteToItsOwnInput(t *testing.T) {
 	}
 
 	if got := g.runOnDataDir("token", "list"); !strings.Contains(got, "consume:payments,produce:invoices") {
-		t.Errorf("the list is %q, want each scope with its prefix", got)
+		t.Errorf("the list is %q, want each scope with its topic", got)
 	}
 }

@@ -30,25 +30,35 @@ type statusSnapshot struct {
 	standby   bool      // whether the server is a standby, which does not scan consumers
 }
 
-// List returns the current findings (status-page alerts). It fails only if ctx is done.
-func (m *Monitor) List(ctx context.Context) (openapi.FindingList, error) {
+// List returns the current findings (status-page alerts) for which isVisible is true. Its counts and its summary leave out
+// the others too. It fails only if ctx is done.
+func (m *Monitor) List(ctx context.Context, isVisible func(*openapi.Finding) bool) (openapi.FindingList, error) {
 	giveUp := time.After(scanWaitTimeout)
 	for {
 		m.mu.Lock()
 		s, changed, ended := m.snapshot, m.changed, m.ended
 		m.mu.Unlock()
 		if ended || s.standby || time.Since(s.scannedAt) < maxScanAge {
-			return s.toFindingList(), nil
+			return s.filtered(isVisible).toFindingList(), nil
 		}
 
 		select {
 		case <-changed:
 		case <-giveUp:
-			return s.toFindingList(), nil
+			return s.filtered(isVisible).toFindingList(), nil
 		case <-ctx.Done():
 			return openapi.FindingList{}, ctx.Err()
 		}
 	}
+}
+
+// filtered returns a copy of the snapshot that has only some of its findings.
+func (s *statusSnapshot) filtered(isVisible func(*openapi.Finding) bool) *statusSnapshot {
+	isHidden := func(f openapi.Finding) bool { return !isVisible(&f) }
+	visible := *s
+	visible.Findings = slices.DeleteFunc(slices.Clone(s.Findings), isHidden)
+	visible.unlisted = slices.DeleteFunc(slices.Clone(s.unlisted), isHidden)
+	return &visible
 }
 
 // openFindings returns all unresolved alerts, including those that do not fit on the status page.

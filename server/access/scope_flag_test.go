@@ -1,0 +1,81 @@
+package access_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/oncelog/oncelog/server/access"
+)
+
+func TestNameInTheScopeFlagMeansOneTopic(t *testing.T) {
+	t.Parallel()
+	const topics = "pa pay pay$ pay$x payments pay. pay.eu pay-eu pay_eu"
+	for _, c := range []struct{ flag, covered string }{
+		{"consume:pay", "pay"},
+		{"consume:pay.", "pay. pay.eu"},
+		{"consume:pay-", "pay-eu"},
+		{"consume:pay_", "pay_eu"},
+		{"consume:pay*", strings.TrimPrefix(topics, "pa ")},
+		{"consume:pay.$", "pay."},
+		{"consume", topics},
+	} {
+		e := newEnv(t)
+		var g access.Grant
+		g.SetScopesFromFlag([]string{c.flag})
+		token := e.createToken(g)
+
+		direct := e.authenticate(bearer(token))
+		for _, caller := range []*access.Caller{direct, e.callerOfTicket(token, direct)} {
+			var covered []string
+			for topic := range strings.FieldsSeq(topics) {
+				if caller.MayTopic(access.Consume, topic) == nil {
+					covered = append(covered, topic)
+				}
+			}
+			if got := strings.Join(covered, " "); got != c.covered {
+				t.Errorf("%s covers %q, want %q", c.flag, got, c.covered)
+			}
+		}
+
+		if got := g.ScopesForFlag()[0]; got != c.flag {
+			t.Errorf("%s is shown as %s, want it unchanged", c.flag, got)
+		}
+	}
+}
+
+func TestScopesOfAGrantForJWTsHaveOnlyPrefixes(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	g := shopGrant("")
+	g.SetScopesFromFlag([]string{"consume:pay", "produce:inbox*"})
+	e.allowJWTs(g)
+
+	anna := e.authenticate(bearer(shopToken("anna")))
+	wantRights(t, anna, "payments", "consume")
+	wantRights(t, anna, "inboxes", "produce")
+	if got := strings.Join(g.ScopesForFlag(), ","); got != "consume:pay*,produce:inbox*" {
+		t.Errorf("the scopes are shown as %s, want both as prefixes", got)
+	}
+
+	for _, scope := range []string{"produce:inbox$", "inspect"} {
+		if _, err := e.file.AllowJWTs(shopGrant(scope), e.now()); err == nil {
+			t.Errorf("subjects got the scope %s, want an error", scope)
+		}
+	}
+}
+
+func TestBadTopicsOfScopes(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	for _, g := range []access.Grant{
+		{Scopes: []string{"consume:$"}},
+		{Scopes: []string{"consume:a$$"}},
+		{Scopes: []string{"consume:a$b"}},
+		{Scopes: []string{"consume:a/b$"}},
+		{Scopes: []string{"consume"}, TopicPrefixes: []string{"a$"}},
+	} {
+		if _, _, err := e.file.CreateToken(g, e.now()); err == nil {
+			t.Errorf("%q with the prefixes %q was accepted, want an error", g.Scopes, g.TopicPrefixes)
+		}
+	}
+}
