@@ -70,7 +70,7 @@ export interface paths {
          * Follow the server's state
          * @description Streams the server-sent events that the status page uses. The stream starts with the history of the last minutes, and then sends one ServerEvent per second with counts, commit times and sizes. An event named `status` (ServerStatus) describes the server's state, and is sent at the start and whenever that state changes. Send Last-Event-ID to resume a stream. After a server restart, the stream starts over, and its events have a different `instance`. Slow readers are disconnected.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["events"];
         put?: never;
@@ -94,7 +94,9 @@ export interface paths {
          *
          *     A monitor can send its token as the password in HTTP Basic authentication. With `check=true`, unknown query parameters are ignored. Otherwise only cache-busting parameters are ignored, so that a misspelling of `check` is rejected.
          *
-         *     Scope: `consume`.
+         *     The scope `consume` must be for all topics. With `inspect` or `admin` for only some topics, the list has only the findings about those.
+         *
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listFindings"];
         put?: never;
@@ -138,7 +140,7 @@ export interface paths {
         };
         /**
          * List limits
-         * @description Lists the server's limits, in bytes, records and milliseconds, and its capabilities.
+         * @description Lists the server's limits, in bytes, records and milliseconds, its capabilities, and the caller's permissions.
          */
         get: operations["limits"];
         put?: never;
@@ -180,7 +182,7 @@ export interface paths {
          * Expose metrics
          * @description Returns the metrics in the Prometheus text format.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["metrics"];
         put?: never;
@@ -204,7 +206,7 @@ export interface paths {
          *
          *     With the consume scope for all topics, you see all blocks. Otherwise you see only those that are reserved for your token's name. A gateway lists none, because Kafka issues its IDs.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["listProducerBlocks"];
         put?: never;
@@ -226,7 +228,7 @@ export interface paths {
          * List producers
          * @description Lists the producers that have unexpired state in at least one partition, with one item per producer ID. The list is sorted by `pid` unless `sort` is given. If you sort by a value that changes between requests, a producer may appear on two pages or on none.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listProducers"];
         put?: never;
@@ -256,7 +258,7 @@ export interface paths {
          * Describe a producer
          * @description Returns the producer's state in each partition that it has written to, sorted by topic and partition, and its most recently rejected appends. Describing a named producer does not claim it.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["describeProducer"];
         /**
@@ -290,7 +292,7 @@ export interface paths {
          * List a producer's bookmarks
          * @description Returns the latest bookmark that a named producer has stored with a batch in each partition. To resume an import, claim the name first, so that an earlier run can no longer change them. Bookmarks outlive retention, and are deleted with the name or the topic. Whoever may describe the producer may list them.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["listBookmarks"];
         put?: never;
@@ -332,7 +334,7 @@ export interface paths {
          * List snapshots
          * @description Lists each partition's last eight snapshots from a new segment, a shutdown or a request, sorted by topic, partition and offset. The server also takes snapshots as appends accumulate, and keeps them for recovery without listing them.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listSnapshots"];
         put?: never;
@@ -360,7 +362,7 @@ export interface paths {
          * Describe a snapshot
          * @description Returns a snapshot and a page of its producers, sorted by pid. Expired producers are not listed.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["describeSnapshot"];
         put?: never;
@@ -482,7 +484,7 @@ export interface paths {
          *
          *     For ten minutes after a topic was deleted, an append does not create it again. On a server that would otherwise do so, the 404 then has the header `Auto-Create: paused`.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["describeTopic"];
         /**
@@ -544,9 +546,9 @@ export interface paths {
         };
         /**
          * List consumers
-         * @description Lists the consumers of a topic, sorted by name. With the `admin` scope you see all of them, and otherwise only your own.
+         * @description Lists the consumers of a topic, sorted by name. With the `inspect` or `admin` scope you see all of them, and otherwise only your own.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listConsumers"];
         put?: never;
@@ -568,7 +570,7 @@ export interface paths {
          * Describe a consumer
          * @description Returns the consumer's position (committed offset), its lag and the current lease holder in each partition.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["describeConsumer"];
         put?: never;
@@ -622,9 +624,9 @@ export interface paths {
         };
         /**
          * List dead letters
-         * @description Lists the open dead letters: records that a push or a worker has given up on, and that have been neither resent nor dismissed. Partitions and offsets refer to the original records.
+         * @description Lists the open dead letters: records that a push or a worker has given up on, and that have been neither resent nor dismissed. Partitions and offsets refer to the original records. The responses of a push's target are shown only with the `admin` scope.
          *
-         *     Scope: `admin`.
+         *     Scope: `inspect`.
          */
         get: operations["listDeadLetters"];
         put?: never;
@@ -786,7 +788,7 @@ export interface paths {
          *
          *     If the export fails after the response has started, the server writes an incomplete line with an unclosed quote and the byte 0xFF, and aborts the connection. This makes parsers fail, instead of mistaking a partial export for a complete one.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["exportCSV"];
         put?: never;
@@ -808,7 +810,7 @@ export interface paths {
          * Export a topic as compressed CSV
          * @description Returns the CSV export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["exportCSVGzip"];
         put?: never;
@@ -830,7 +832,7 @@ export interface paths {
          * Export a topic as NDJSON
          * @description Returns all matching records in one response, as the CSV export does, but with one JSON record per line. Records have the same form as in a read of the topic with `values=exact`. `oncelog produce --input json` restores the exact bytes from these lines.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["exportNDJSON"];
         put?: never;
@@ -852,7 +854,7 @@ export interface paths {
          * Export a topic as compressed NDJSON
          * @description Returns the NDJSON export as a gzip file, without a Content-Encoding header. The gzip trailer is written only if the export is complete, so gunzip detects a truncated download even if a proxy hides the failure.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["exportNDJSONGzip"];
         put?: never;
@@ -896,7 +898,7 @@ export interface paths {
          * List a topic's partitions
          * @description Lists the partitions of a topic, sorted by number.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["listPartitions"];
         put?: never;
@@ -918,7 +920,7 @@ export interface paths {
          * Describe a partition
          * @description Returns the first and the next offset of the partition, its segments, and its number of producers.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["describePartition"];
         put?: never;
@@ -940,7 +942,7 @@ export interface paths {
          * List batch headers
          * @description Lists the headers of stored batches, starting with the batch that contains the offset.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listBatches"];
         put?: never;
@@ -955,6 +957,8 @@ export interface paths {
          *     A named producer can send the header `Producer-Fence: PID/EPOCH` with the values of its claim. The append then fails with producer-fenced if the name has since been claimed again or deleted. A server with the capability `fence` repeats the header in its response; others ignore it.
          *
          *     If you have chosen the partition by hashing a key, and send an Idempotency-Key, add the header `Prefer: partition=by-key`. The server then hashes the first record's key, or else the idempotency key, with the topic's current number of partitions, and the response names the partition. It does not if the batch has an `expectedOffset`.
+         *
+         *     A batch with sequence numbers cannot be moved. Add the header `Prefer: partition-count=N` to it instead, with the number of partitions that you have used. If the topic has another number, a new batch is refused with offset-mismatch. A gateway ignores this header.
          *
          *     When you retry a batch whose `baseSeq` is 0, send the header `Oncelog-Retry-Age`, with the milliseconds since you first sent it. If Kafka may have forgotten the first attempt, a gateway then fails with producer-expired instead of storing the batch again.
          *
@@ -1002,7 +1006,7 @@ export interface paths {
          * List a partition's producers
          * @description Lists the producers that have unexpired state in the partition, sorted by `pid`.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["listPartitionProducers"];
         put?: never;
@@ -1024,7 +1028,7 @@ export interface paths {
          * Describe a producer in a partition
          * @description Returns the state that the partition uses to check the epoch and sequence of the producer's next batch.
          *
-         *     Scope: `produce` or `consume`.
+         *     Scope: `produce` or `consume` or `inspect`.
          */
         get: operations["describePartitionProducer"];
         put?: never;
@@ -1062,7 +1066,7 @@ export interface paths {
          *
          *     If the topic's name has a stream prefix, a read or event stream with `waitMs` also waits for a missing topic to be created, provided that it has neither `cursor` nor Last-Event-ID. It then starts at the first record, unless `offset` is an absolute offset.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["readRecords"];
         put?: never;
@@ -1116,7 +1120,7 @@ export interface paths {
          *
          *     A request with the `idempotencyKeyFrom` parameter is treated as a webhook sender testing its append URL. It needs only permission to append, and the response contains no records.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["readTopic"];
         put?: never;
@@ -1137,6 +1141,8 @@ export interface paths {
          *     With `idempotencyKeyFrom`, unknown query parameters are ignored, because senders may add their own. A GET or HEAD of the same URL returns 200 and no records, so senders can test it. A GET with an idempotency key or unknown parameters is refused, because it was probably meant as an append.
          *
          *     The `partition` parameter selects the partition. Without it, the server chooses one by the record key, or else by the Idempotency-Key. Records with neither are distributed round-robin.
+         *
+         *     If your HTTP client changes headers that are not ASCII, repeat the Idempotency-Key in percent-encoded UTF-8, as in `Prefer: key=K%C3%B6ln-17`. That copy takes precedence, on every route that reads the header.
          *
          *     Clients that cannot set an Authorization header, such as webhook senders, can send the token as the password in HTTP Basic authentication.
          *
@@ -1202,7 +1208,7 @@ export interface paths {
          * Look up an event
          * @description Reports whether the webhook with this event ID has arrived, and where it is stored.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["describeEvent"];
         put?: never;
@@ -1224,7 +1230,7 @@ export interface paths {
          * Trace the delivery of a record
          * @description Returns a record's story (its delivery trace): where it is stored, and what each consumer has done with it. Identify the record in exactly one way: by `eventId`, by `idempotencyKey`, or by `partition` and `offset`. A Kafka gateway supports only `partition` and `offset`.
          *
-         *     Scope: `consume`.
+         *     Scope: `consume` or `inspect`.
          */
         get: operations["tellStory"];
         put?: never;
@@ -1499,6 +1505,11 @@ export interface components {
              * @example 0
              */
             partition: number;
+            /**
+             * Format: int64
+             * @description The number of partitions with which you have chosen this one. If the topic has another number, a new batch is refused with offset-mismatch. 0 counts as absent. A gateway ignores this field.
+             */
+            partitionCount?: number;
             /**
              * Format: int64
              * @description The producer ID, from POST /producers or PUT /producers/{producer}.
@@ -2558,6 +2569,8 @@ export interface components {
              * @example 60000
              */
             maxWaitMs: number;
+            /** @description What the caller's token allows. A server without access control allows everything. */
+            permissions?: components["schemas"]["Permission"][];
             /**
              * Format: int64
              * @description The number of recent batches that a partition remembers for each producer. An out-of-order batch waits for earlier batches only if it is at most this many batches ahead.
@@ -2800,6 +2813,24 @@ export interface components {
             timeoutMs?: number | null;
             /** @description The address to which each record is sent with POST. If the scheme, host or port changes, you must supply again or clear each stored header. A token that is limited to topic prefixes must then also supply or clear the secrets. */
             url?: string;
+        };
+        /** @description Permission gives a caller scopes for some topics. It has either a topic or a topic prefix. */
+        Permission: {
+            /**
+             * @description The names of the scopes, such as produce, consume or inspect. The scope admin includes all others.
+             * @example [
+             *       "produce",
+             *       "consume"
+             *     ]
+             */
+            scopes: string[];
+            /** @description The one topic to which the scopes apply. */
+            topic?: string;
+            /**
+             * @description The scopes apply to all topics whose names begin with this text, which may be empty.
+             * @example shop.
+             */
+            topicPrefix?: string;
         };
         /** @description Problem is the body of every error response (RFC 9457). The optional fields are present only for certain error codes. */
         Problem: {
@@ -4669,6 +4700,11 @@ export interface components {
              * @example 0
              */
             partition: number;
+            /**
+             * Format: int64
+             * @description The number of partitions with which you have chosen this one. If the topic has another number, a new batch is refused with offset-mismatch. 0 counts as absent. A gateway ignores this field.
+             */
+            partitionCount?: number;
             /** @description The records to append. */
             records: components["schemas"]["AppendRecord"][];
             /**
@@ -5749,6 +5785,15 @@ export interface operations {
                      *       "maxSequence": 9007199254740991,
                      *       "maxTopicNameBytes": 249,
                      *       "maxWaitMs": 60000,
+                     *       "permissions": [
+                     *         {
+                     *           "scopes": [
+                     *             "produce",
+                     *             "consume"
+                     *           ],
+                     *           "topicPrefix": "shop."
+                     *         }
+                     *       ],
                      *       "producerWindow": 5,
                      *       "reorderWaitMs": 100,
                      *       "streamPrefixes": [
@@ -11584,7 +11629,7 @@ export interface operations {
                 eventId?: string;
                 /** @description The idempotency key of the record. The key of a batch identifies the batch's first record */
                 idempotencyKey?: string;
-                /** @description The caller that used the idempotency key, if it has its own keys. Requires the `admin` scope */
+                /** @description The caller that used the idempotency key, if it has its own keys. Requires the `inspect` or `admin` scope */
                 owner?: string;
                 /** @description The record's partition */
                 partition?: number;
