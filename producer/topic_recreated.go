@@ -20,6 +20,7 @@ const maxResponseStaleness = time.Minute
 type partitionCountPeak struct {
 	partitions  int
 	topicID     string
+	isOnKafka   bool
 	firstSeenAt time.Time
 }
 
@@ -30,7 +31,7 @@ func (peak *partitionCountPeak) overrides(d *openapi.Topic) bool {
 	}
 	if d.ID == "" {
 		// The topic is reported as missing, and nothing shows whether it was deleted or the response is stale.
-		return time.Since(peak.firstSeenAt) < maxResponseStaleness
+		return peak.isOnKafka && time.Since(peak.firstSeenAt) < maxResponseStaleness
 	}
 
 	// A topic in Kafka never loses partitions, so a lower count for the same one is stale. An unchanged count must not
@@ -45,7 +46,7 @@ func (t *topicMetadata) updatePartitionCount(d *openapi.Topic, missing bool) {
 	if t.peak.overrides(d) {
 		partitions = t.peak.partitions
 	} else if !missing {
-		t.peak = partitionCountPeak{partitions: partitions, topicID: d.ID, firstSeenAt: time.Now()}
+		t.peak = partitionCountPeak{partitions: partitions, topicID: d.ID, isOnKafka: isKafkaTopic(d), firstSeenAt: time.Now()}
 	}
 
 	if partitions < t.partitions {

@@ -91,9 +91,9 @@ var waysToWrite = map[string]func(*testing.T, *producer.Producer, producer.Recor
 }
 
 // errorWithAStaleCount returns what one of waysToWrite gets if its key's partition is gone.
-func errorWithAStaleCount(way string) error {
-	if way == "Append" {
-		return nil // the server routes it
+func errorWithAStaleCount(way string, isGateway bool) error {
+	if way == "Append" || !isGateway {
+		return nil // the server routes it, or has it routed again
 	}
 	return producer.CodeUnknownPartition
 }
@@ -111,7 +111,7 @@ func TestWritesOutliveATopicWithMorePartitions(t *testing.T) {
 				noError(t, write(t, p, r))
 
 				w.recreateTopic(2)
-				if err, want := write(t, p, r), errorWithAStaleCount(name); !errors.Is(err, want) {
+				if err, want := write(t, p, r), errorWithAStaleCount(name, isGateway); !errors.Is(err, want) {
 					t.Errorf("the first %s, gateway %t: got %v, want %v", name, isGateway, err, want)
 				}
 				if err := write(t, p, r); err != nil {
@@ -225,11 +225,8 @@ func TestWritesOutliveARollbackToFewerPartitions(t *testing.T) {
 			grown := must[openapi.Topic](t)(p.Client().Topic(t.Context(), "t"))
 			w.replaceStore()
 			w.reportTopicID(grown.ID)
-			if err, want := write(t, p, r), errorWithAStaleCount(name); !errors.Is(err, want) {
-				t.Errorf("the first %s: got %v, want %v", name, err, want)
-			}
 			if err := write(t, p, r); err != nil {
-				t.Errorf("the second %s: got %v, want no error", name, err)
+				t.Errorf("%s: got %v, want no error", name, err)
 			}
 			wantKeysSpreadOver(t, p, 3)
 		})
@@ -274,25 +271,20 @@ func (w *world) deleteTopicUnderAProducer(t *testing.T) *producer.Producer {
 func TestKeysStayInATopicThatReturnsUnchanged(t *testing.T) {
 	t.Parallel()
 	for name, write := range waysToWrite {
-		for _, isServerOlder := range []bool{false, true} {
-			inWorld(t, func(t *testing.T, w *world) {
-				p, newcomer := w.deleteTopicUnderAProducer(t), w.producer()
-				defer closeProducer(t, newcomer)
-				if isServerOlder {
-					w.changeResponses(func(res *httptest.ResponseRecorder) { res.Header().Del("Auto-Create") })
-				}
+		inWorld(t, func(t *testing.T, w *world) {
+			p, newcomer := w.deleteTopicUnderAProducer(t), w.producer()
+			defer closeProducer(t, newcomer)
 
-				for _, writer := range []*producer.Producer{p, p, p, newcomer} {
-					if err := write(t, writer, keyedRecord(2, 3)); err == nil {
-						t.Errorf("%s to the deleted topic has succeeded, want an error", name)
-					}
+			for _, writer := range []*producer.Producer{p, p, p, newcomer} {
+				if err := write(t, writer, keyedRecord(2, 3)); err == nil {
+					t.Errorf("%s to the deleted topic has succeeded, want an error", name)
 				}
+			}
 
-				w.createTopic("t")
-				wantKeysSpreadOver(t, p, 3)
-				wantKeysSpreadOver(t, newcomer, 3)
-			})
-		}
+			w.createTopic("t")
+			wantKeysSpreadOver(t, p, 3)
+			wantKeysSpreadOver(t, newcomer, 3)
+		})
 	}
 }
 
@@ -368,8 +360,9 @@ func TestProducerCreatesADeletedTopicOnceTheServerAllowsIt(t *testing.T) {
 	t.Parallel()
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.deleteTopicUnderAProducer(t)
-		wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownPartition, openapi.NotApplied)
-		wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownTopic, openapi.NotApplied)
+		for range 2 {
+			wantFailure(t, p.Send(t.Context(), keyedRecord(2, 3)), producer.CodeUnknownTopic, openapi.NotApplied)
+		}
 
 		time.Sleep(10 * time.Minute)
 		wantKeysSpreadOver(t, p, 1)

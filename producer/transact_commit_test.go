@@ -12,7 +12,8 @@ func TestTxCommitCopiesItsOffset(t *testing.T) {
 	tx.Commit(openapi.TransactionCommit{After: &after})
 	after++
 
-	if got := *tx.buildRequest().Commits[0].After; got != 7 {
+	request, _ := tx.buildRequest()
+	if got := *request.Commits[0].After; got != 7 {
 		t.Errorf("the commit has after = %d, want 7", got)
 	}
 }

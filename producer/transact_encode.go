@@ -109,9 +109,10 @@ type transactionEncoder struct {
 
 func (e *transactionEncoder) writeAppend(a *openapi.TransactionAppend) {
 	e.beginObject(&struct {
-		Topic     string `json:"topic"`
-		Partition int64  `json:"partition"`
-	}{a.Topic, a.Partition})
+		Topic          string `json:"topic"`
+		Partition      int64  `json:"partition"`
+		PartitionCount int64  `json:"partitionCount,omitzero"`
+	}{a.Topic, a.Partition, a.PartitionCount})
 
 	e.body.WriteString(`"records":[`)
 	for i := range a.Records {
