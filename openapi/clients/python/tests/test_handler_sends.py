@@ -186,6 +186,47 @@ class LaterCallsTest(Case):
                 self.assertEqual(self.calls[self.COUNT :], [1, 5, 5, 9, 9])
                 self.assertEqual((self.values(dead), self.progress(topic)), ([1, 5, 9], [(self.COUNT, "")]))
 
+    def closed_topic_with_three_keys(self):
+        topic = self.keyed("abc" * (self.COUNT // 3), suffix=next(self.suffixes))
+        self.log.close_topic(topic)
+        return topic
+
+    def test_later_calls_with_the_key_of_a_failed_call_are_repeated_after_it(self):
+        for on_loop, kind in itertools.product([False, True], [SERIAL, TRANSFORM]):
+            with self.subTest(on_loop=on_loop, kind=kind):
+                topic, dead = self.closed_topic_with_three_keys(), self.topic(next(self.suffixes))
+                handle = self.handler(self.out, lambda value: value in (3, 7))
+
+                self.run_worker(topic, handle, on_loop, kind, dead_letter_topic=dead, max_attempts=2, retry_delay=0)
+
+                self.assertEqual(self.calls[self.COUNT :], [3, 6, 7, 7, 9, 10])
+                self.assertEqual((self.values(dead), self.progress(topic)), ([3, 7], [(self.COUNT, "")]))
+
+    def test_stop_leaves_the_later_calls_of_a_failed_key_to_the_next_worker(self):
+        topic, send = self.closed_topic_with_three_keys(), self.handler(self.out, lambda value: value == 3)
+
+        def stop_at_the_retry(record):
+            send(record)
+            if len(self.calls) > self.COUNT:
+                self.stop.set()
+
+        self.run_worker(topic, stop_at_the_retry, retry_delay=0)
+
+        self.assertEqual(self.progress(topic), [(3, "4-5,7-8,10-11")])
+
+    def test_refused_results_before_a_failed_send_keep_their_key_in_order(self):
+        topic, dead = self.closed_topic_with_three_keys(), self.topic("dead")
+        send = self.handler(self.out, lambda value: value == 1)
+
+        def handle(record, tx):
+            send(record)
+            tx.send(self.out, TOO_LARGE if record.value == 0 else record.value)
+
+        self.run_worker(topic, handle, kind=TRANSFORM, dead_letter_topic=dead, max_attempts=2, retry_delay=0)
+
+        calls_of_first_key = [value for value in self.calls if value % 3 == 0]
+        self.assertEqual((calls_of_first_key[-4:], self.values(dead)), ([0, 3, 6, 9], [0, 1]))
+
     def test_results_of_later_calls_are_stored_in_order_after_a_retry(self):
         results, send = self.topic("results"), self.handler(self.out, lambda value: self.calls == [0, 1, 2])
 
