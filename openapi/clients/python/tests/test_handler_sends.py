@@ -11,7 +11,7 @@ from contextvars import copy_context
 from unittest import mock
 
 import test_concurrency
-from test_handlers import SERIAL, TRANSFORM, WORKERS
+from test_handlers import CONCURRENT, SERIAL, TRANSFORM, WORKERS
 
 from oncelog import AsyncClient, Client, Error
 from oncelog._handler_sends import current_sends
@@ -315,6 +315,67 @@ class WaitTest(Case):
 
         self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
         self.assertEqual(self.progress(topic), [(2, "")])
+
+    def test_ctrl_c_waits_for_the_sends_of_finished_calls(self):
+        topic, (writer, released) = self.closed_topic(), self.held_writer()
+
+        def handle(record):
+            if record.value == 2:
+                threading.Timer(0.2, released.set).start()
+                raise KeyboardInterrupt
+            writer.send(self.out, record.value)
+
+        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600), mock.patch.object(job, "_STOP_TIME", 60):
+            self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
+
+        self.assertEqual((self.values(self.out), self.progress(topic)), ([0, 1], [(2, "")]))
+
+    def test_ctrl_c_commits_what_it_can_if_a_send_hangs(self):
+        topic, (writer, _) = self.closed_topic(), self.held_writer()
+
+        def handle(record):
+            if record.value == 1:
+                writer.send(self.out, record.value)
+            elif record.value == 2:
+                raise KeyboardInterrupt
+
+        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+            self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
+
+        self.assertEqual(self.progress(topic), [(1, "")])
+
+    async def cancel_during_pending_sends(self, topic, kind, last_call_hangs):
+        """Cancels a worker in its third call, or after it. The sends of the calls are stored only afterwards."""
+        (writer, released), (method, concurrency), called = self.held_writer(), kind, asyncio.Semaphore(0)
+
+        async def handle(record, *_):
+            called.release()
+            if record.value == 2 and last_call_hangs:
+                await asyncio.Event().wait()
+            writer.send(self.out, record.value)
+
+        async with AsyncClient(self.server.url) as log:
+            worker = asyncio.create_task(getattr(log, method)(topic, "c", handle, concurrency=concurrency))
+            for _ in range(3):
+                await called.acquire()
+
+            worker.cancel()
+            threading.Timer(0.2, released.set).start()
+            with suppress(asyncio.CancelledError):
+                await worker
+
+    def test_cancelled_worker_waits_for_the_sends_of_finished_calls(self):
+        for kind, last_call_hangs in itertools.product([SERIAL, CONCURRENT, TRANSFORM], [False, True]):
+            with (
+                self.subTest(kind=kind, last_call_hangs=last_call_hangs),
+                mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600),
+                mock.patch.object(job, "_STOP_TIME", 60),
+            ):
+                topic = self.closed_topic()
+
+                asyncio.run(self.cancel_during_pending_sends(topic, kind, last_call_hangs))
+
+                self.assertEqual(self.progress(topic), [(2 if last_call_hangs else 3, "")])
 
     def test_task_that_outlives_its_handler_is_not_tracked(self):
         contexts = []
