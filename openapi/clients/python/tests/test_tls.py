@@ -120,6 +120,22 @@ class TlsTest(TlsCase, Program):
 
         self.assertIsInstance(log.list_topics(), list)
 
+    def test_name_is_checked_although_pyopenssl_has_changed_the_context(self):
+        context = ssl.create_default_context(cafile=self.certificate)
+        other_name = self.server.url.replace("127.0.0.1", "localhost")
+
+        with mock.patch("urllib3.util.ssl_.IS_PYOPENSSL", True):
+            self.client(self.server.url, verify=context).list_topics()
+            self.assertFalse(context.check_hostname)
+
+            self.assert_fails_for_good(self.client(other_name, verify=context))
+
+    def test_verify_none_means_the_default(self):
+        self.assert_fails_for_good(self.client(self.server.url, verify=None))
+
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.certificate)):
+            self.assertIsInstance(self.client(self.server.url, verify=None).list_topics(), list)
+
     def test_variable_names_the_certificates_unless_trust_env_is_false(self):
         with mock.patch.dict(os.environ, SSL_CERT_FILE=str(self.certificate)):
             self.client(self.server.url).list_topics()

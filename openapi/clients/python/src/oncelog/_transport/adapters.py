@@ -1,0 +1,79 @@
+"""Subclasses of urllib3's pools and connections, for the few things that its options cannot do.
+
+Other packages replace parts of urllib3. vcrpy swaps its connection classes while a cassette is in use, mocket swaps the
+sockets, and niquests installs a fork under the same name. So a part is replaced here only if it is the standard one.
+"""
+
+import queue
+import re
+import ssl
+from contextlib import suppress
+from functools import cache, lru_cache
+from http.client import HTTPResponse
+from typing import Any
+
+from .errors import is_from_signal_handler
+from .messages import NoResponse
+
+
+@cache
+def adapt_pool(base: Any) -> Any:
+    """Adapts one of urllib3's pools. It has several, for TLS and for SOCKS, each with its own class of connections."""
+
+    class Pool(base):  # type: ignore[misc]
+        # It is looked up at each use, or a client would bypass a mock that begins later, or keep one that has ended.
+        ConnectionCls = property(lambda _: _adapt_connection(base.ConnectionCls))
+
+    if base.QueueCls.__name__ == "LifoQueue":  # Ctrl-C could leave that queue locked
+        Pool.QueueCls = staticmethod(lambda _: queue.SimpleQueue())
+    return Pool
+
+
+@lru_cache(maxsize=16)  # vcrpy makes new classes for each cassette
+def _adapt_connection(base: Any) -> Any:
+    class Connection(base):  # type: ignore[misc]
+        def connect(self) -> None:
+            """Marks a failure to connect as such. urllib3 reports one also if a proxy has lost the response."""
+            try:
+                super().connect()
+            except Exception as error:
+                if is_from_signal_handler(error):
+                    raise
+                reason = str(error.__cause__ or error)
+                raise NoResponse(reason, may_be_sent=False, retryable=not _is_lasting(error)) from error
+
+    if getattr(base, "response_class", None) is HTTPResponse:
+        Connection.response_class = _FinalResponse
+    if getattr(base.send, "__module__", None) == "http.client":
+        Connection.send = _send_without_total_timeout
+    return Connection
+
+
+def _send_without_total_timeout(connection: Any, data: bytes) -> None:
+    """Applies the timeout to each write, and not to all of them together, so that an upload may be slow."""
+    if connection.sock is None:
+        connection.connect()
+
+    unsent: bytes | memoryview = data  # a mocked socket recognizes a request only as bytes, and takes it all at once
+    with suppress(ssl.SSLEOFError):  # the server may have refused the request early, and has then said why
+        while unsent:
+            sent = connection.sock.send(unsent)
+            unsent = memoryview(unsent)[sent:]
+
+
+class _FinalResponse(HTTPResponse):
+    """Skips all interim responses, such as a proxy's 103. Python skips only a 100, and takes any other for the end.
+
+    The real response would then stay on the connection, where the next request could take it for its own.
+    """
+
+    def _read_status(self) -> tuple[str, int, str]:
+        version, status, reason = super()._read_status()  # type: ignore[misc]
+        return version, 100 if status < 200 else status, reason
+
+
+def _is_lasting(error: Exception) -> bool:
+    """No retry fixes a bad certificate, https to an http port, or a proxy's refusal. A cut handshake may pass."""
+    if isinstance(error, ssl.SSLError):
+        return error.errno == ssl.SSL_ERROR_SSL and "EOF" not in str(error)
+    return bool(re.match("Tunnel connection failed: 40[37]", str(error)))
