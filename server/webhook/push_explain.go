@@ -92,7 +92,7 @@ func (s *Service) collectDiagnosisInput(
 	for _, n := range numbers {
 		part := c.Partitions[n]
 		p.Failing += part.Failing
-		p.CircuitBreakerOpen = p.CircuitBreakerOpen || part.Braked
+		p.CircuitBreakerOpen = p.CircuitBreakerOpen || part.BreakerOpen
 		if part.Full && p.Full == nil {
 			p.Full = &diagnosis.Window{Partition: n, Records: part.Open, Busiest: keys([]int{n}, all)}
 		}

@@ -85,19 +85,19 @@ func (m *model) startable() (untried, retries []int64) {
 	return untried, retries
 }
 
-func (m *model) wary() bool {
+func (m *model) hasRecentFailure() bool {
 	return slices.Contains(m.firstAttempts[max(0, len(m.firstAttempts)-10):], false)
 }
 
 func (m *model) take(mayRetry bool) (offset int64, ok bool) {
 	untried, retries := m.startable()
-	switch braked := m.failures >= 10; {
-	case mayRetry && len(retries) > 0 && (!braked || len(untried) == 0):
+	switch isBreakerOpen := m.failures >= 10; {
+	case mayRetry && len(retries) > 0 && (!isBreakerOpen || len(untried) == 0):
 		offset = retries[0]
 	case len(untried) == 0:
 		return 0, false
 	default:
-		m.newest = braked || m.wary() && !m.newest
+		m.newest = isBreakerOpen || m.hasRecentFailure() && !m.newest
 		if m.newest {
 			slices.Reverse(untried)
 		}
@@ -153,7 +153,7 @@ func (m *model) progress() (next int64, done offsets.Set) {
 
 // Records with the same key must start in order, and the position must never pass an unfinished record.
 func TestWindowAgreesWithAModel(t *testing.T) {
-	braked, full := 0, 0
+	breakerOpen, full := 0, 0
 	for seed := range uint64(36) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var ranges []offsets.Range
@@ -177,24 +177,28 @@ func TestWindowAgreesWithAModel(t *testing.T) {
 			wantNext, wantDone := m.progress()
 			unread, _ := m.claimed.Gap(m.read)
 			untried, retries := m.startable()
-			got := []any{next, done, w.Braked(), w.Wary(), w.Ready(), w.Len(), w.Runs(), w.Next(), done.Len() < modelRanges}
+			got := []any{
+				next, done, w.IsBreakerOpen(), w.HasRecentFailure(), w.Ready(),
+				w.Len(), w.Runs(), w.Next(), done.Len() < modelRanges,
+			}
 			want := []any{
-				wantNext, wantDone, m.failures >= 10, m.wary(), len(untried)+len(retries) > 0, len(m.open), m.runs(), unread, true,
+				wantNext, wantDone, m.failures >= 10, m.hasRecentFailure(), len(untried)+len(retries) > 0,
+				len(m.open), m.runs(), unread, true,
 			}
 			if !slices.Equal(got, want) {
-				t.Fatalf("seed %d: position, ranges, braked, wary, ready, open, runs, next and fitting are %v, want %v",
+				t.Fatalf("seed %d: position, ranges, breaker, recent failure, ready, open, runs, next and fitting are %v, want %v",
 					seed, got, want)
 			}
-			if w.Braked() {
-				braked++
+			if w.IsBreakerOpen() {
+				breakerOpen++
 			}
 			if w.Room() == 0 {
 				full++
 			}
 		}
 	}
-	if min(braked, full) < 50 {
-		t.Errorf("the window was braked after %d calls and full after %d, want at least 50 each", braked, full)
+	if min(breakerOpen, full) < 50 {
+		t.Errorf("the breaker was open after %d calls and the window full after %d, want at least 50 each", breakerOpen, full)
 	}
 }
 
@@ -235,7 +239,7 @@ func randomCall(
 		w.Finish(target, accepted)
 		m.finish(target, accepted)
 	default:
-		w.Unbrake()
+		w.CloseBreaker()
 		m.failures = 0
 	}
 

@@ -58,7 +58,7 @@ func (w *Window) advanceKeyQueue(r *sameKeyRange) *sameKeyRange {
 }
 
 // GiveUp marks a dead-lettered record as complete, as [Window.Finish] does. It also marks the record's key as
-// failing, so later records with that key may be dead-lettered without retries; see [Window.Sheds].
+// failing, so later records with that key may be dead-lettered without retries; see [Window.ShouldGiveUpEarly].
 func (w *Window) GiveUp(offset int64) {
 	r := w.runs[offset]
 	hasKey := r != nil && r.key != nil
@@ -68,13 +68,12 @@ func (w *Window) GiveUp(offset int64) {
 	w.Finish(offset, false)
 }
 
-// Sheds reports whether a record that has just failed should be dead-lettered without retries. This load
-// shedding keeps one failing record key from blocking all other keys for hours. It applies if all of these
-// hold:
+// ShouldGiveUpEarly reports whether a record that has just failed should be dead-lettered without retries.
+// That keeps one failing record key from blocking all other keys for hours. It applies if all of these hold:
 //   - The in-flight window is full.
 //   - A record with the same key has been dead-lettered, and none has succeeded since.
 //   - An attempt that began after the key started failing has succeeded, which rules out a general outage.
-func (w *Window) Sheds(offset int64) bool {
+func (w *Window) ShouldGiveUpEarly(offset int64) bool {
 	r := w.runs[offset]
 	keyIsFailing := r != nil && r.key != nil && r.key.failingSinceAttempt > 0
 	return keyIsFailing && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0

@@ -88,11 +88,11 @@ func (w *Window) CanTake(mayRetry bool) bool {
 func (w *Window) Take(mayRetry bool) (offset int64, retry, ok bool) {
 	var r *sameKeyRange
 	switch {
-	case mayRetry && len(w.retries) > 0 && (!w.Braked() || len(w.untried) == 0):
+	case mayRetry && len(w.retries) > 0 && (!w.IsBreakerOpen() || len(w.untried) == 0):
 		r = w.retries.removeAt(0)
 	case len(w.untried) == 0:
 		return 0, false, false
-	case w.Braked() || w.successesNeeded > 0 && !w.tookNewestLast:
+	case w.IsBreakerOpen() || w.HasRecentFailure() && !w.tookNewestLast:
 		r = w.untried.removeAt(len(w.untried) - 1)
 		w.tookNewestLast = true
 	default:
@@ -116,10 +116,10 @@ func (w *Window) Start() (offset int64, ok bool) {
 	return offset, ok
 }
 
-// Wary reports whether any of the last ten new records failed on its first attempt. Bad records often come in
-// bursts, so the caller should then keep reading ahead, which lets [Window.Take] try newer records beyond the
-// burst. Reading at 16 MiB per second is enough for that.
-func (w *Window) Wary() bool { return w.successesNeeded > 0 }
+// HasRecentFailure reports whether any of the last ten new records failed on its first attempt. Bad records
+// often come in bursts, so the caller should then keep reading ahead, which lets [Window.Take] try newer records
+// beyond the burst. Reading at 16 MiB per second is enough for that.
+func (w *Window) HasRecentFailure() bool { return w.successesNeeded > 0 }
 
 // Fail records a failed attempt, and delays the record until [Window.Wake] is called. It ignores a record that
 // is not in flight.
@@ -165,10 +165,11 @@ func (w *Window) onRecordSucceeded(r *sameKeyRange) {
 	}
 }
 
-// Braked reports whether the circuit breaker is open, in which case the caller should start at most one attempt
-// per second. The breaker opens when ten first attempts have failed since the last success or [Window.Unbrake].
-// Failed retries do not count, because a few bad records would then slow down a quiet partition.
-func (w *Window) Braked() bool { return w.failedFirstAttempts >= breakerThreshold }
+// IsBreakerOpen reports whether the circuit breaker is open, in which case the caller should start at most one
+// attempt per second. The breaker opens when ten first attempts have failed since the last success or
+// [Window.CloseBreaker]. Failed retries do not count, because a few bad records would then slow down a quiet
+// partition.
+func (w *Window) IsBreakerOpen() bool { return w.failedFirstAttempts >= breakerThreshold }
 
-// Unbrake closes the circuit breaker. Records that are in backoff stay delayed.
-func (w *Window) Unbrake() { w.failedFirstAttempts = 0 }
+// CloseBreaker closes the circuit breaker. Records that are in backoff stay delayed.
+func (w *Window) CloseBreaker() { w.failedFirstAttempts = 0 }

@@ -10,9 +10,9 @@ type Activity struct {
 	Lowest Failure
 	// MostFailures is the highest number of failed attempts for any one record in the partition.
 	MostFailures int
-	// Braked is true if the partition's circuit breaker is open: recent attempts have all failed, so the worker
+	// BreakerOpen is true if the partition's circuit breaker is open: recent attempts have all failed, so the worker
 	// sends only one request per second.
-	Braked bool
+	BreakerOpen bool
 }
 
 // failureAdviceInput holds the settings and partition state that [Failure.Advice] needs to explain a delivery
@@ -50,9 +50,9 @@ func (w *Worker) Activity() map[int]Activity {
 		}
 		if pp := w.pushers[partition]; pp != nil && !pp.inOrder {
 			fc := &a.Lowest.context
-			a.Braked = pp.isCircuitBreakerOpen()
+			a.BreakerOpen = pp.isCircuitBreakerOpen()
 			fc.windowFull = pp.isBlockedByInFlightLimit()
-			fc.breakerOpen = a.Braked
+			fc.breakerOpen = a.BreakerOpen
 			fc.earlierUnfinished = pp.window.Position() < a.Lowest.Offset
 		}
 		all[partition] = a

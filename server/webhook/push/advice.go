@@ -12,7 +12,7 @@ import (
 func (f *Failure) Advice() string { return f.describeImpact() + " " + f.describeRemedy() }
 
 func (f *Failure) describeImpact() string {
-	const braked = " Ten records in a row have failed, so it sends only one a second until one succeeds."
+	const breakerAdvice = " Ten records in a row have failed, so it sends only one a second until one succeeds."
 	var text string
 	switch {
 	case !f.context.concurrent:
@@ -23,7 +23,7 @@ func (f *Failure) describeImpact() string {
 		text = "The push keeps trying, and only later records with the same key wait."
 	}
 	if f.context.breakerOpen {
-		text += braked
+		text += breakerAdvice
 	}
 	return text
 }

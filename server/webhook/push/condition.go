@@ -49,8 +49,8 @@ type PartitionCondition struct {
 	// Full is true if delivery is stalled because the partition has reached its limit of unfinished records.
 	// Stalled means that none of those records is ready for a first attempt, or that the circuit breaker is
 	// open.
-	Full   bool
-	Braked bool
+	Full        bool
+	BreakerOpen bool
 	// Busiest lists the record keys with the most undelivered records, in descending order. BusiestFailing does
 	// the same for only the keys whose first record has failed.
 	Busiest, BusiestFailing []window.Key
@@ -184,10 +184,10 @@ func (pp *partitionPusher) healthSnapshot() PartitionCondition {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
 	c := PartitionCondition{
-		Open:    pp.window.Len(),
-		Failing: pp.w.countFailingRecords(pp.Partition),
-		Full:    pp.isBlockedByInFlightLimit(),
-		Braked:  pp.isCircuitBreakerOpen(),
+		Open:        pp.window.Len(),
+		Failing:     pp.w.countFailingRecords(pp.Partition),
+		Full:        pp.isBlockedByInFlightLimit(),
+		BreakerOpen: pp.isCircuitBreakerOpen(),
 	}
 
 	for k := range pp.window.Keys() {

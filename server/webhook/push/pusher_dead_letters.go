@@ -35,7 +35,7 @@ type pendingDeadLetter struct {
 
 // isLastAttempt reports whether to stop retrying a record after the failed attempt a. With giveUpEarly, retries
 // can stop before maxAttempts. The caller sets it when one failing key has so many waiting records that they
-// block the other keys (see [window.Window.Sheds]).
+// block the other keys (see [window.Window.ShouldGiveUpEarly]).
 func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly bool) bool {
 	return a.Counts() && int(f.counted) >= maxAttempts || giveUpEarly && !a.isRetryLaterStatus()
 }
@@ -44,7 +44,7 @@ func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly b
 // of retried. A target that closes connections without responding may simply be down, so at most one record is
 // given up for that reason until it responds again. The caller must hold Worker.mu.
 func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt) bool {
-	giveUpEarly := !pp.inOrder && pp.window.Sheds(f.offset)
+	giveUpEarly := !pp.inOrder && pp.window.ShouldGiveUpEarly(f.offset)
 	canGiveUp := t.Skip || t.DeadLetterTopic != ""
 	if !f.isLastAttempt(a, t.MaxAttempts, giveUpEarly) || !canGiveUp {
 		return false

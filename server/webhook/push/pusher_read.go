@@ -106,7 +106,7 @@ func (pp *partitionPusher) currentFetchUrgency() fetchUrgency {
 		return needsNoRecords
 	case !pp.window.CanTake(false):
 		return needsAnyRecords
-	case pp.window.Wary():
+	case pp.window.HasRecentFailure():
 		return needsNewerRecords
 	}
 	return needsNoRecords

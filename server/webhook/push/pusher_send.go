@@ -26,7 +26,9 @@ type sendTask struct {
 
 // isCircuitBreakerOpen reports whether the partition's circuit breaker is open, which limits it to one request per
 // second. The caller must hold Worker.mu.
-func (pp *partitionPusher) isCircuitBreakerOpen() bool { return !pp.inOrder && pp.window.Braked() }
+func (pp *partitionPusher) isCircuitBreakerOpen() bool {
+	return !pp.inOrder && pp.window.IsBreakerOpen()
+}
 
 // wantsPermit reports whether the partition has a record that is ready to send, and so needs a concurrency
 // permit. onStateChanged calls it again whenever the result may have changed. The caller must hold Worker.mu.

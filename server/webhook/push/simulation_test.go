@@ -125,7 +125,7 @@ func (s *simulation) start() {
 		}
 
 		at := later(simStart, s.limit.earliestNextRequest()).Sub(simStart)
-		if s.window.Braked() {
+		if s.window.IsBreakerOpen() {
 			at = max(at, s.lastStart+breakerRequestInterval)
 		}
 		if at > s.now {
@@ -166,7 +166,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 	s.window.Fail(a.Offset)
 	r.past = cmp.Or(r.past, &failingRecord{})
 	r.past.addFailedAttempt(a, &s.limit, false)
-	if r.past.isLastAttempt(a, simAttempts, s.window.Sheds(a.Offset)) {
+	if r.past.isLastAttempt(a, simAttempts, s.window.ShouldGiveUpEarly(a.Offset)) {
 		s.deadLetters++
 		s.window.GiveUp(a.Offset)
 		return

@@ -150,7 +150,7 @@ class ProducerTest(WorkerCase):
         self.assertEqual(self.values(dead), [])
 
     def test_backlog_does_not_put_off_the_stop(self):
-        """The first failures brake the window, which then prefers untried records to retries."""
+        """The first failures open the circuit breaker, so the worker prefers untried records to retries."""
         topic, handle = self.topic(values=range(300)), mock.Mock(side_effect=Error("stopped", "", "not-applied"))
         with self.assertCode("stopped"):
             self.run_worker("concurrent", topic, handle, retry_delay=0.3)

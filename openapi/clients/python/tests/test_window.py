@@ -16,18 +16,18 @@ CALLS = {
     "finish": lambda window, step, offset: window.finish(offset, step["accepted"]),
     "postpone": lambda window, step, offset: window.postpone(offset),
     "giveUp": lambda window, step, offset: window.give_up(offset),
-    "sheds": lambda window, step, offset: window.sheds(offset),
+    "shouldGiveUpEarly": lambda window, step, offset: window.should_give_up_early(offset),
     "take": lambda window, step, _: (taken := window.take(step.get("mayRetry", False))) and list(taken),
     "canTake": lambda window, step, _: window.can_take(step.get("mayRetry", False)),
     "progress": lambda window, *_: [window.progress().position, ranges_text(window.progress().done)],
-    "wary": lambda window, *_: window.wary(),
+    "hasRecentFailure": lambda window, *_: window.has_recent_failure(),
     "len": lambda window, *_: len(window),
     "runs": lambda window, *_: window.runs(),
     "next": lambda window, *_: window.next,
     "start": lambda window, *_: (taken := window.take(True)) and taken[0],
     "room": lambda window, *_: window.room(),
-    "braked": lambda window, *_: window.braked(),
-    "unbrake": lambda window, *_: window.unbrake(),
+    "isBreakerOpen": lambda window, *_: window.is_breaker_open(),
+    "closeBreaker": lambda window, *_: window.close_breaker(),
 }
 
 

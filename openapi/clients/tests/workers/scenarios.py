@@ -251,12 +251,12 @@ async def retries_take_half_of_the_places(s):
 
 
 @scenario("push")
-async def brake_spares_a_broken_handler_and_lets_a_new_key_pass(s):
+async def circuit_breaker_spares_a_broken_handler_and_lets_a_new_key_pass(s):
     await s.create()
     await s.append(range(300))
     began = time.monotonic()
     await s.start(Handler(failing=numbered("", 300)), concurrency=4, retry_delay=1)
-    await s.until("the brake has let some attempts pass", lambda: len(s.calls) >= 16)
+    await s.until("the circuit breaker has let some attempts pass", lambda: len(s.calls) >= 16)
     [healthy] = await s.append(["healthy"])
     await s.does([healthy])
     before, seconds = s.begun().index(healthy), time.monotonic() - began
@@ -264,7 +264,7 @@ async def brake_spares_a_broken_handler_and_lets_a_new_key_pass(s):
 
 
 @scenario()
-async def full_window_sheds_a_hopeless_key(s):
+async def full_window_gives_up_early_on_a_failing_key(s):
     """The first bad record gets all of its attempts, which take six seconds. Later ones do not."""
     await s.create()
     records = await s.append(key for n in range(515) for key in ("bad", n % 50))
@@ -274,7 +274,7 @@ async def full_window_sheds_a_hopeless_key(s):
     once_and_in_order(s, records[1::2])
     letters = [letter["record"] for letter in await s.letters(10)]
     same((letters, s.attempts[records[0]]), (records[::2][: len(letters)], 8))
-    assert min(s.attempts[record] for record in letters) < 8, "no record was shed"
+    assert min(s.attempts[record] for record in letters) < 8, "every record got all of its attempts"
 
 
 @scenario("push", "asyncio")

@@ -14,10 +14,10 @@ const calls: Record<string, (window: Window, offset: number, step: Step) => unkn
   fail: (window, offset) => window.fail(offset),
   wake: (window, offset) => window.wake(offset),
   finish: (window, offset, { accepted = false }) => window.finish(offset, accepted),
-  unbrake: (window) => window.unbrake(),
+  closeBreaker: (window) => window.closeBreaker(),
   postpone: (window, offset) => window.postpone(offset),
   giveUp: (window, offset) => window.giveUp(offset),
-  sheds: (window, offset) => window.sheds(offset),
+  shouldGiveUpEarly: (window, offset) => window.shouldGiveUpEarly(offset),
   canTake: (window, _, { mayRetry = false }) => window.canTake(mayRetry),
   take(window, _, { mayRetry = false }) {
     const taken = window.take(mayRetry);
@@ -25,10 +25,10 @@ const calls: Record<string, (window: Window, offset: number, step: Step) => unkn
   },
   start: (window) => window.take(true)?.offset ?? null,
   progress: (window) => [window.progress().nextOffset, formatRanges(window.progress().done)],
-  wary: (window) => window.wary,
+  hasRecentFailure: (window) => window.hasRecentFailure,
   len: (window) => window.length,
   runs: (window) => window.runs,
-  braked: (window) => window.braked,
+  isBreakerOpen: (window) => window.isBreakerOpen,
   next: (window) => window.next,
   room: (window) => window.room,
 };

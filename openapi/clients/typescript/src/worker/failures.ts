@@ -16,9 +16,9 @@ export interface Failure {
   error: unknown;
   /**
    * If true, the record becomes a dead letter without further attempts, provided that there is a dead-letter topic. A concurrent
-   * worker sets it when one failing record key blocks all others; see `Window.sheds`.
+   * worker sets it when one failing record key blocks all others; see `Window.shouldGiveUpEarly`.
    */
-  shed?: boolean;
+  givesUpEarly?: boolean;
 }
 
 const originOf = ({ topic }: Job, partition: number, { offset }: Schemas["StoredRecord"]): string => `${topic}/${partition}/${offset}`;
@@ -33,7 +33,8 @@ const originOf = ({ topic }: Job, partition: number, { offset }: Schemas["Stored
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
  * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
-export function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): { delayMs: number; variants?: Outgoing[] } {
+export function countFailure(job: Job, failure: Failure): { delayMs: number; variants?: Outgoing[] } {
+  const { partition, record, attempt, error, givesUpEarly } = failure;
   const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
   const { retryDelayMs } = job;
   if (error instanceof HandlerMistake) {
@@ -47,7 +48,7 @@ export function countFailure(job: Job, { partition, record, attempt, error, shed
 
   const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
   const delayMs = delay * (0.8 + 0.4 * Math.random());
-  const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
+  const givesUp = deadLetterTopic && (attempt >= maxAttempts || givesUpEarly);
   if ((attempt > 1 || givesUp) && blamesProducer(error)) {
     job.fail(error);
     return { delayMs };

@@ -6,6 +6,12 @@
 // flight". From there, `finish` ends it, or `fail` makes it "delayed" until `wake` makes it ready again. A record that has never
 // failed is "untried".
 //
+// Failures change the order and the pace of attempts in three ways, which are independent of each other:
+//
+// - After any failure, new records are tried between the old ones (`hasRecentFailure`).
+// - After many failures without a success, a circuit breaker slows all attempts down (`isBreakerOpen`).
+// - If one key keeps failing while others succeed, its records may lose their retries (`isKeyAtFault`).
+//
 // The window stores "runs" of consecutive records with the same key. A bulk import for one key therefore takes one entry, and
 // reading can continue to other keys.
 //
@@ -14,10 +20,10 @@ import { covers, type Progress, type Range, search } from "./ranges.js";
 
 /** The server accepts a done offset only if it is less than this far beyond the committed position. */
 const maxAhead = 1_000_000;
-/** The window's circuit breaker opens when this many first attempts have failed since the last success. It is then `braked`. */
-const brakeAfter = 10;
-/** After a first attempt has failed, the window is `wary` until this many first attempts have succeeded. */
-const waryFor = 10;
+/** The window's circuit breaker opens when this many first attempts have failed since the last success. */
+const breakerThreshold = 10;
+/** After a first attempt has failed, that failure counts as recent until this many first attempts have succeeded. */
+const successesToRecover = 10;
 
 /**
  * A run of open records at consecutive offsets, which all have the same key. Only its first record can start or finish, so a run
@@ -44,7 +50,7 @@ interface PerKeyQueue {
   last: SameKeyRange;
   /**
    * The `firstFailedAtAttempt` of the key's first dead letter since its last success, or 0 if it has none. If an attempt
-   * with a higher number succeeds, the handler works, and the fault lies with this key. See `isHopeless`.
+   * with a higher number succeeds, the handler works, and the fault lies with this key. See `isKeyAtFault`.
    */
   failingSinceAttempt: number;
 }
@@ -89,7 +95,7 @@ export class Window {
   #newestAcceptedAttempt = 0;
   /** The number of first attempts that have failed since the last success. */
   #failedFirstAttempts = 0;
-  /** How many more first attempts must succeed before the window is no longer wary. */
+  /** How many more first attempts must succeed before the last failure is no longer recent. */
   #successesNeeded = 0;
   #tookNewest = false;
 
@@ -134,15 +140,15 @@ export class Window {
   }
 
   /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
-  get braked(): boolean {
-    return this.#failedFirstAttempts >= brakeAfter;
+  get isBreakerOpen(): boolean {
+    return this.#failedFirstAttempts >= breakerThreshold;
   }
 
   /**
    * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
    * records are ready. That lets `take` try newer records beyond the burst.
    */
-  get wary(): boolean {
+  get hasRecentFailure(): boolean {
     return this.#successesNeeded > 0;
   }
 
@@ -195,13 +201,13 @@ export class Window {
 
   /**
    * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
-   * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
-   * the newest untried record goes before all others.
+   * oldest first. After a recent failure, it alternates between the oldest and the newest untried record. While the circuit
+   * breaker is open, the newest untried record goes before all others.
    */
   take(mayRetry: boolean): Taken | undefined {
-    let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
+    let run = mayRetry && !(this.isBreakerOpen && this.#untried.length > 0) ? this.#retries.shift() : undefined;
     if (!run && this.#untried.length > 0) {
-      this.#tookNewest = this.braked || (this.wary && !this.#tookNewest);
+      this.#tookNewest = this.isBreakerOpen || (this.hasRecentFailure && !this.#tookNewest);
       run = this.#tookNewest ? this.#untried.pop() : this.#untried.shift();
     }
     if (!run) return undefined;
@@ -217,7 +223,7 @@ export class Window {
     run.state = "delayed";
     if (run.failures++ > 0) return;
     run.firstFailedAtAttempt = this.#attempts;
-    this.#successesNeeded = waryFor;
+    this.#successesNeeded = successesToRecover;
     this.#failedFirstAttempts++;
     this.#failing++;
   }
@@ -254,7 +260,7 @@ export class Window {
     if (following && wasFirstOfKey) this.#makeReady(following);
   }
 
-  /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
+  /** Finishes a record that has become a dead letter, and marks its key as failing; see `isKeyAtFault`. */
   giveUp(offset: number): void {
     const run = this.#byFirst.get(offset);
     if (run?.key && run.failures > 0) run.key.failingSinceAttempt ||= run.firstFailedAtAttempt;
@@ -265,7 +271,7 @@ export class Window {
    * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
    * general outage.
    */
-  isHopeless(offset: number): boolean {
+  isKeyAtFault(offset: number): boolean {
     const failingSince = this.#byFirst.get(offset)?.key?.failingSinceAttempt ?? 0;
     return failingSince > 0 && this.#newestAcceptedAttempt > failingSince;
   }
@@ -274,12 +280,12 @@ export class Window {
    * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
    * has filled the window, from blocking all other keys.
    */
-  sheds(offset: number): boolean {
-    return this.isHopeless(offset) && this.room === 0;
+  shouldGiveUpEarly(offset: number): boolean {
+    return this.isKeyAtFault(offset) && this.room === 0;
   }
 
   /** Closes the circuit breaker. */
-  unbrake(): void {
+  closeBreaker(): void {
     this.#failedFirstAttempts = 0;
   }
 
@@ -350,8 +356,8 @@ export class Window {
 
   #noteAccepted(run: SameKeyRange): void {
     this.#newestAcceptedAttempt = Math.max(this.#newestAcceptedAttempt, run.lastAttempt);
-    this.unbrake();
-    if (run.failures === 0 && this.wary) this.#successesNeeded--;
+    this.closeBreaker();
+    if (run.failures === 0 && this.hasRecentFailure) this.#successesNeeded--;
     if (run.key) run.key.failingSinceAttempt = 0;
   }
 
