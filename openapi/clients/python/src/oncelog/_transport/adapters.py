@@ -12,6 +12,8 @@ from functools import cache, lru_cache
 from http.client import HTTPResponse
 from typing import Any
 
+from urllib3.util.ssl_match_hostname import CertificateError
+
 from .errors import is_from_signal_handler
 from .messages import NoResponse
 
@@ -74,6 +76,8 @@ class _FinalResponse(HTTPResponse):
 
 def _is_lasting(error: Exception) -> bool:
     """No retry fixes a bad certificate, https to an http port, or a proxy's refusal. A cut handshake may pass."""
+    if isinstance(error, CertificateError):  # urllib3 has checked the host's name itself, as it does with pyOpenSSL
+        return True
     if isinstance(error, ssl.SSLError):
         return error.errno == ssl.SSL_ERROR_SSL and "EOF" not in str(error)
     return bool(re.match("Tunnel connection failed: 40[37]", str(error)))
