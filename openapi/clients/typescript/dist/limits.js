@@ -7,7 +7,6 @@ export async function fetchLimits(server, deadline, signal) {
         // Only a gateway has "done" without "streams".
         isGateway: capabilities.has("done") && !capabilities.has("streams"),
         takesPositions: capabilities.has("positions"),
-        takesOffers: capabilities.has("offers"),
         maxDoneRanges: response.maxDoneRanges,
         isStream,
         newPartitions: (topic) => (isStream(topic) ? 1 : (response.autoCreateTopics ?? 0)),

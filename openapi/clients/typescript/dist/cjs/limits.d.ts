@@ -7,8 +7,6 @@ export interface Limits {
     isGateway: boolean;
     /** True if a worker's claim may have the field `keep`, and its commit the field `after`. See docs/worker-protocol.md. */
     takesPositions: boolean;
-    /** True if a worker may offer its leases to other programs. */
-    takesOffers: boolean;
     /** How many ranges of offsets that were finished out of order a consumer may have in one partition. */
     maxDoneRanges: number | undefined;
     /** Tells whether a topic is under one of the server's stream prefixes. Such a topic is created by its first append. */

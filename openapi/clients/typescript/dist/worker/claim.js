@@ -11,7 +11,6 @@ import { path } from "../server.js";
 import { ClaimPolicy, fewPartitions } from "./claim_policy.js";
 import { Condition } from "./condition.js";
 import { generationsOf, MemberNames } from "./members.js";
-import { mayLackOffers } from "./program.js";
 /** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 export const claimWaitMs = 5_000;
 /** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
@@ -214,20 +213,13 @@ export class Claims {
                 return JSON.stringify({ ...settings, ...program.claimFields(), waitMs, keep: keep(), maxBytes: maxBytes() });
             },
         });
-        const hasOfferFields = "program" in program.claimFields();
-        const repeatWithoutOffers = (error) => {
-            if (!hasOfferFields || !mayLackOffers(error))
-                throw error;
-            program.usesOffers = false;
-            return server.call("POST", url, request(0));
-        };
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
             this.#memberNames.releaseLeases(release); // these releases must not depend on a claim that may keep failing
             this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
-        const { claims, finished } = await server.call("POST", url, request(0), first).catch(repeatWithoutOffers);
+        const { claims, finished } = await server.call("POST", url, request(0), first);
         if ("error" in first)
             this.#mayHaveStrays = true;
         this.#from = later;

@@ -7,7 +7,6 @@
 // A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number. The request option `member`
 // names a JSON field that a valid response must have.
 import { isRefusal, OncelogError } from "../errors.js";
-import { mayLackOffers } from "./program.js";
 import { changedSince, formatRanges } from "./ranges.js";
 import { maxCommits } from "./transaction_size.js";
 /** Returns the index of the commit for which the server has refused a transaction. */
@@ -24,7 +23,7 @@ export class CommitRequests {
     }
     /** Commits one partition. */
     async sendAlone(commit, deadline, signal) {
-        await this.#sendWithOffers([commit], () => {
+        await this.#timed(() => {
             const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
             const body = JSON.stringify({ nextOffset, done, generation, within, after, offer });
             const request = { member: "nextOffset", deadline, isCommit: true, body, signal };
@@ -107,7 +106,7 @@ export class CommitRequests {
     /** Sends commits as one transaction, and retries it until the deadline. Returns the server's refusal, if any. */
     async #sendAsTransaction(commits, deadline, signal) {
         try {
-            await this.#sendWithOffers(commits, () => {
+            await this.#timed(() => {
                 const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
                 return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, isCommit: true, body, signal });
             });
@@ -120,24 +119,6 @@ export class CommitRequests {
         for (const { lease } of commits)
             this.#claims.noteRenewed(lease);
         return undefined;
-    }
-    /** Calls `write`, which sends the commits. If the server may have refused their offers, it is called again, and leaves those out. */
-    async #sendWithOffers(commits, write) {
-        const hasOffers = commits.some(({ lease }) => this.#needsOfferNumber(lease));
-        try {
-            await this.#timed(write);
-        }
-        catch (error) {
-            if (!hasOffers || !mayLackOffers(error))
-                throw error;
-            this.#job.program.usesOffers = false;
-            await this.#timed(write);
-        }
-    }
-    /** Tells whether a lease's commits carry the number of its offer; see offers.ts. */
-    #needsOfferNumber(lease) {
-        const { usesOffers, offered } = this.#job.program;
-        return usesOffers && offered.has(lease);
     }
     /** Tells the claim policy how long a write took, if it succeeds. */
     async #timed(write) {
@@ -152,7 +133,7 @@ export class CommitRequests {
         const { partition, generation, cursor } = lease;
         const within = cursor ? { within: cursor.text } : {};
         const after = takesPositions && lease.after !== undefined ? { after: lease.after } : {};
-        const offer = this.#needsOfferNumber(lease) ? { offer: lease.offerNumber } : {};
+        const offer = this.#job.program.offered.has(lease) ? { offer: lease.offerNumber } : {}; // see offers.ts
         const ranges = formatRanges(changedSince(done, lease.committed?.done));
         return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...offer, ...(ranges ? { done: ranges } : {}) };
     }

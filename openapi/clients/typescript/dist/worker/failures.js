@@ -14,7 +14,8 @@ const originOf = ({ topic }, partition, { offset }) => `${topic}/${partition}/${
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
  * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
-export function countFailure(job, { partition, record, attempt, error, shed }) {
+export function countFailure(job, failure) {
+    const { partition, record, attempt, error, givesUpEarly } = failure;
     const { deadLetterTopic, maxAttempts = 10, onError, raw } = job.options;
     const { retryDelayMs } = job;
     if (error instanceof HandlerMistake) {
@@ -28,7 +29,7 @@ export function countFailure(job, { partition, record, attempt, error, shed }) {
         console.warn("%s: attempt %d has failed:", origin, attempt, error);
     const delay = Math.min(retryDelayMs * 2 ** Math.min(attempt - 1, 30), Math.max(maxDelayMs, retryDelayMs));
     const delayMs = delay * (0.8 + 0.4 * Math.random());
-    const givesUp = deadLetterTopic && (attempt >= maxAttempts || shed);
+    const givesUp = deadLetterTopic && (attempt >= maxAttempts || givesUpEarly);
     if ((attempt > 1 || givesUp) && blamesProducer(error)) {
         job.fail(error);
         return { delayMs };

@@ -14,7 +14,6 @@ const server_js_1 = require("../server.js");
 const claim_policy_js_1 = require("./claim_policy.js");
 const condition_js_1 = require("./condition.js");
 const members_js_1 = require("./members.js");
-const program_js_1 = require("./program.js");
 /** How long a claim waits for records. Closing a topic wakes no claim, so a worker may learn of that this much later. */
 exports.claimWaitMs = 5_000;
 /** How many idle partitions a program may keep. Each needs a connection, and browsers open only six. */
@@ -218,20 +217,13 @@ class Claims {
                 return JSON.stringify({ ...settings, ...program.claimFields(), waitMs, keep: keep(), maxBytes: maxBytes() });
             },
         });
-        const hasOfferFields = "program" in program.claimFields();
-        const repeatWithoutOffers = (error) => {
-            if (!hasOfferFields || !(0, program_js_1.mayLackOffers)(error))
-                throw error;
-            program.usesOffers = false;
-            return server.call("POST", url, request(0));
-        };
         const first = await server.attempt("POST", url, request(fromEnd ? 0 : waitMs));
         if ("error" in first) {
             this.#memberNames.releaseLeases(release); // these releases must not depend on a claim that may keep failing
             this.policy.noteResponse(0, false);
         }
         // A retry does not wait for records, because those may be in partitions that the worker could not release during the outage.
-        const { claims, finished } = await server.call("POST", url, request(0), first).catch(repeatWithoutOffers);
+        const { claims, finished } = await server.call("POST", url, request(0), first);
         if ("error" in first)
             this.#mayHaveStrays = true;
         this.#from = later;

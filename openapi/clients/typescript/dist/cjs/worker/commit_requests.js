@@ -11,7 +11,6 @@ exports.blamedCommit = blamedCommit;
 // A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number. The request option `member`
 // names a JSON field that a valid response must have.
 const errors_js_1 = require("../errors.js");
-const program_js_1 = require("./program.js");
 const ranges_js_1 = require("./ranges.js");
 const transaction_size_js_1 = require("./transaction_size.js");
 /** Returns the index of the commit for which the server has refused a transaction. */
@@ -28,7 +27,7 @@ class CommitRequests {
     }
     /** Commits one partition. */
     async sendAlone(commit, deadline, signal) {
-        await this.#sendWithOffers([commit], () => {
+        await this.#timed(() => {
             const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
             const body = JSON.stringify({ nextOffset, done, generation, within, after, offer });
             const request = { member: "nextOffset", deadline, isCommit: true, body, signal };
@@ -111,7 +110,7 @@ class CommitRequests {
     /** Sends commits as one transaction, and retries it until the deadline. Returns the server's refusal, if any. */
     async #sendAsTransaction(commits, deadline, signal) {
         try {
-            await this.#sendWithOffers(commits, () => {
+            await this.#timed(() => {
                 const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
                 return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, isCommit: true, body, signal });
             });
@@ -124,24 +123,6 @@ class CommitRequests {
         for (const { lease } of commits)
             this.#claims.noteRenewed(lease);
         return undefined;
-    }
-    /** Calls `write`, which sends the commits. If the server may have refused their offers, it is called again, and leaves those out. */
-    async #sendWithOffers(commits, write) {
-        const hasOffers = commits.some(({ lease }) => this.#needsOfferNumber(lease));
-        try {
-            await this.#timed(write);
-        }
-        catch (error) {
-            if (!hasOffers || !(0, program_js_1.mayLackOffers)(error))
-                throw error;
-            this.#job.program.usesOffers = false;
-            await this.#timed(write);
-        }
-    }
-    /** Tells whether a lease's commits carry the number of its offer; see offers.ts. */
-    #needsOfferNumber(lease) {
-        const { usesOffers, offered } = this.#job.program;
-        return usesOffers && offered.has(lease);
     }
     /** Tells the claim policy how long a write took, if it succeeds. */
     async #timed(write) {
@@ -156,7 +137,7 @@ class CommitRequests {
         const { partition, generation, cursor } = lease;
         const within = cursor ? { within: cursor.text } : {};
         const after = takesPositions && lease.after !== undefined ? { after: lease.after } : {};
-        const offer = this.#needsOfferNumber(lease) ? { offer: lease.offerNumber } : {};
+        const offer = this.#job.program.offered.has(lease) ? { offer: lease.offerNumber } : {}; // see offers.ts
         const ranges = (0, ranges_js_1.formatRanges)((0, ranges_js_1.changedSince)(done, lease.committed?.done));
         return { topic, consumer, partition, generation, nextOffset, ...within, ...after, ...offer, ...(ranges ? { done: ranges } : {}) };
     }

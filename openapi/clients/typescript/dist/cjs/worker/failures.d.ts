@@ -10,9 +10,9 @@ export interface Failure {
     error: unknown;
     /**
      * If true, the record becomes a dead letter without further attempts, provided that there is a dead-letter topic. A concurrent
-     * worker sets it when one failing record key blocks all others; see `Window.sheds`.
+     * worker sets it when one failing record key blocks all others; see `Window.shouldGiveUpEarly`.
      */
-    shed?: boolean;
+    givesUpEarly?: boolean;
 }
 /**
  * Reports a failure, and returns the delay before the next attempt. After the last attempt, it also returns the variants of the
@@ -24,7 +24,7 @@ export interface Failure {
  *   dead letter. One retry is allowed first, because the handler may create a new producer for each call.
  * - The handler has made a `HandlerMistake`, such as returning a generator. This stops the workers at once.
  */
-export declare function countFailure(job: Job, { partition, record, attempt, error, shed }: Failure): {
+export declare function countFailure(job: Job, failure: Failure): {
     delayMs: number;
     variants?: Outgoing[];
 };

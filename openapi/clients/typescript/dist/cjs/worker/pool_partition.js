@@ -17,20 +17,20 @@ const pages_js_1 = require("./pages.js");
 const ranges_js_1 = require("./ranges.js");
 const window_js_1 = require("./window.js");
 /**
- * The time between two attempts while the window is `braked`. Its circuit breaker is then open, because many records have failed
- * without a success between them.
+ * The time between two attempts while the window's circuit breaker is open, because many records have failed without a success
+ * between them.
  */
-const brakeMs = 1_000;
+const breakerPauseMs = 1_000;
 /**
- * An unproven program can offer a partition only while none of its calls is running. So its braked attempts wait for the running
- * call, and the delay counts from the end of that. They wait at most this long, because a call may hang.
+ * An unproven program can offer a partition only while none of its calls is running. So while the circuit breaker is open, its
+ * attempts wait for the running call, and the delay counts from the end of that. They wait at most this long, because a call may hang.
  */
-const maxUnprovenBrakeMs = 60_000;
+const maxWaitForOfferMs = 60_000;
 /**
- * After a failure, the window is `wary`, and the partition reads ahead to find newer records even while others are ready. This is
- * the pause between those reads. A page has up to 1 MiB, so it allows 16 MiB a second.
+ * After a recent failure, the partition reads ahead to find newer records even while others are ready. This is the pause between
+ * those reads. A page has up to 1 MiB, so it allows 16 MiB a second.
  */
-const waryMs = 64;
+const readAheadPauseMs = 64;
 /**
  * The delay before the first read, if the claim has brought all records and the worker keeps no idle partitions. Fast calls
  * finish within this time, and the partition is then released without any read.
@@ -64,7 +64,7 @@ class PoolPartition {
     /** When the last call began, or in an unproven program failed. The open circuit breaker counts its delay from then. */
     #lastStart = -Infinity;
     /** True while a timer waits for the next attempt that the open circuit breaker allows. */
-    #brakeTimer = false;
+    #breakerTimer = false;
     /** The number of records that retention has deleted, and that have not been reported yet. */
     #trimmed = 0;
     constructor(pool, { lease, claim, atEnd }, oldCalls) {
@@ -129,7 +129,7 @@ class PoolPartition {
      * failed.
      */
     start(mayRetry) {
-        while (this.active && this.uncommitted < this.#pool.job.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBrake()) {
+        while (this.active && this.uncommitted < this.#pool.job.maxRecords && this.window.canTake(mayRetry) && !this.#waitsForBreaker()) {
             const taken = this.window.take(mayRetry);
             const id = taken.key ?? -1 - taken.offset;
             const oldCall = this.#oldCalls.get(id);
@@ -215,11 +215,12 @@ class PoolPartition {
         // Cancel any drain. The next worker would count attempts from 1, so a record whose calls fail slowly would never become a
         // dead letter.
         this.drain(false);
-        // If the record's key keeps failing and the window is full, the record is "shed": it becomes a dead letter without retries.
+        // If the record's key keeps failing and the window is full, the record becomes a dead letter without retries.
         // Whether the window is full is known only after the read in flight.
-        if (this.#reading && this.window.isHopeless(offset))
+        if (this.#reading && this.window.isKeyAtFault(offset))
             await this.#reading;
-        const failure = { partition: this.lease.partition, record, attempt, error, shed: this.window.sheds(offset) };
+        const givesUpEarly = this.window.shouldGiveUpEarly(offset);
+        const failure = { partition: this.lease.partition, record, attempt, error, givesUpEarly };
         const { delayMs, variants } = (0, failures_js_1.countFailure)(job, failure);
         if (!variants)
             return this.#retryLater(offset, delayMs, error);
@@ -236,7 +237,7 @@ class PoolPartition {
             // breaker is open, all untried records go before any retry, at one a second. With a backlog, that worker would keep its
             // partitions for hours, so this closes the circuit breaker.
             if (isProducerError)
-                this.window.unbrake();
+                this.window.closeBreaker();
             this.#wake(offset);
         });
     }
@@ -261,7 +262,7 @@ class PoolPartition {
         this.window.wake(offset);
         this.#pool.startReadyCalls();
     }
-    /** Reads ahead while the window has space and needs records. It needs them if none is ready, or if it is wary after a failure. */
+    /** Reads ahead while the window has space and needs records. It needs them if none is ready, or after a recent failure. */
     async #readLoop() {
         const { window, pages } = this;
         const { committer, startReadyCalls } = this.#pool;
@@ -269,7 +270,8 @@ class PoolPartition {
         if (this.#atEnd)
             await this.#condition.waitUntil(() => this.leaving, nextReadDelayMs);
         while (!this.#closed) {
-            await this.#condition.waitUntil(() => this.leaving || (window.room > 0 && !this.draining && (needsRecords() || window.wary)));
+            const wantsRecords = () => needsRecords() || window.hasRecentFailure;
+            await this.#condition.waitUntil(() => this.leaving || (window.room > 0 && !this.draining && wantsRecords()));
             if (this.leaving)
                 return;
             const [kept, { position }] = [pages.find(window.next), window];
@@ -282,7 +284,7 @@ class PoolPartition {
             if (!fits)
                 await this.#condition.waitUntil(() => this.leaving || window.length < length);
             else if (!kept && !this.#atEnd)
-                await this.#condition.waitUntil(() => this.leaving || needsRecords(), waryMs);
+                await this.#condition.waitUntil(() => this.leaving || needsRecords(), readAheadPauseMs);
         }
     }
     async #read() {
@@ -311,15 +313,15 @@ class PoolPartition {
         return fits;
     }
     /** Tells whether the open circuit breaker delays the next attempt. If so, it sets a timer that tries again. */
-    #waitsForBrake() {
-        if (!this.window.braked)
+    #waitsForBreaker() {
+        if (!this.window.isBreakerOpen)
             return false;
         const waitsForCall = this.calls.size > 0 && this.#pool.job.program.isUnproven;
-        const waitMs = this.#lastStart + (waitsForCall ? maxUnprovenBrakeMs : brakeMs) - performance.now();
-        if (waitMs > 0 && !this.#brakeTimer) {
-            this.#brakeTimer = true;
-            this.#after(Math.min(waitMs, brakeMs), () => {
-                this.#brakeTimer = false;
+        const waitMs = this.#lastStart + (waitsForCall ? maxWaitForOfferMs : breakerPauseMs) - performance.now();
+        if (waitMs > 0 && !this.#breakerTimer) {
+            this.#breakerTimer = true;
+            this.#after(Math.min(waitMs, breakerPauseMs), () => {
+                this.#breakerTimer = false;
                 this.#pool.startReadyCalls();
             });
         }

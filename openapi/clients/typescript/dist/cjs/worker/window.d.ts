@@ -30,12 +30,12 @@ export declare class Window {
     /** How many more runs may fit. */
     get room(): number;
     /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
-    get braked(): boolean;
+    get isBreakerOpen(): boolean;
     /**
      * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
      * records are ready. That lets `take` try newer records beyond the burst.
      */
-    get wary(): boolean;
+    get hasRecentFailure(): boolean;
     /**
      * Opens a record, unless it is open or done already. Records must come in ascending order. Returns false if it does not
      * fit. The caller must then neither add a later record nor pass this one, which would count it as done.
@@ -51,8 +51,8 @@ export declare class Window {
     canTake(mayRetry: boolean): boolean;
     /**
      * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
-     * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
-     * the newest untried record goes before all others.
+     * oldest first. After a recent failure, it alternates between the oldest and the newest untried record. While the circuit
+     * breaker is open, the newest untried record goes before all others.
      */
     take(mayRetry: boolean): Taken | undefined;
     /** Counts a failed attempt, and delays the record until `wake` is called. It ignores a record that is not in flight. */
@@ -65,20 +65,20 @@ export declare class Window {
      * or trimmed. A success also closes the circuit breaker.
      */
     finish(offset: number, accepted: boolean): void;
-    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isKeyAtFault`. */
     giveUp(offset: number): void;
     /**
      * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
      * general outage.
      */
-    isHopeless(offset: number): boolean;
+    isKeyAtFault(offset: number): boolean;
     /**
      * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
      * has filled the window, from blocking all other keys.
      */
-    sheds(offset: number): boolean;
+    shouldGiveUpEarly(offset: number): boolean;
     /** Closes the circuit breaker. */
-    unbrake(): void;
+    closeBreaker(): void;
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
     progress(): Progress;
 }

@@ -9,6 +9,12 @@ exports.Window = void 0;
 // flight". From there, `finish` ends it, or `fail` makes it "delayed" until `wake` makes it ready again. A record that has never
 // failed is "untried".
 //
+// Failures change the order and the pace of attempts in three ways, which are independent of each other:
+//
+// - After any failure, new records are tried between the old ones (`hasRecentFailure`).
+// - After many failures without a success, a circuit breaker slows all attempts down (`isBreakerOpen`).
+// - If one key keeps failing while others succeed, its records may lose their retries (`isKeyAtFault`).
+//
 // The window stores "runs" of consecutive records with the same key. A bulk import for one key therefore takes one entry, and
 // reading can continue to other keys.
 //
@@ -16,10 +22,10 @@ exports.Window = void 0;
 const ranges_js_1 = require("./ranges.js");
 /** The server accepts a done offset only if it is less than this far beyond the committed position. */
 const maxAhead = 1_000_000;
-/** The window's circuit breaker opens when this many first attempts have failed since the last success. It is then `braked`. */
-const brakeAfter = 10;
-/** After a first attempt has failed, the window is `wary` until this many first attempts have succeeded. */
-const waryFor = 10;
+/** The window's circuit breaker opens when this many first attempts have failed since the last success. */
+const breakerThreshold = 10;
+/** After a first attempt has failed, that failure counts as recent until this many first attempts have succeeded. */
+const successesToRecover = 10;
 class Window {
     /** The window's capacity. Each run and each range in `#ahead` counts as one. */
     #size;
@@ -48,7 +54,7 @@ class Window {
     #newestAcceptedAttempt = 0;
     /** The number of first attempts that have failed since the last success. */
     #failedFirstAttempts = 0;
-    /** How many more first attempts must succeed before the window is no longer wary. */
+    /** How many more first attempts must succeed before the last failure is no longer recent. */
     #successesNeeded = 0;
     #tookNewest = false;
     /**
@@ -85,14 +91,14 @@ class Window {
         return this.#inReach(this.#next) ? this.#free : 0;
     }
     /** True while the circuit breaker is open. The caller should then start at most one attempt a second. */
-    get braked() {
-        return this.#failedFirstAttempts >= brakeAfter;
+    get isBreakerOpen() {
+        return this.#failedFirstAttempts >= breakerThreshold;
     }
     /**
      * True after a recent failure. Bad records often come in bursts, so the caller should then keep reading even while untried
      * records are ready. That lets `take` try newer records beyond the burst.
      */
-    get wary() {
+    get hasRecentFailure() {
         return this.#successesNeeded > 0;
     }
     /**
@@ -144,13 +150,13 @@ class Window {
     }
     /**
      * Chooses a ready record, and marks it as in flight. Retries go first if `mayRetry` allows them, followed by untried records,
-     * oldest first. While the window is wary, it alternates between the oldest and the newest untried record. While it is braked,
-     * the newest untried record goes before all others.
+     * oldest first. After a recent failure, it alternates between the oldest and the newest untried record. While the circuit
+     * breaker is open, the newest untried record goes before all others.
      */
     take(mayRetry) {
-        let run = mayRetry && !(this.braked && this.#untried.length > 0) ? this.#retries.shift() : undefined;
+        let run = mayRetry && !(this.isBreakerOpen && this.#untried.length > 0) ? this.#retries.shift() : undefined;
         if (!run && this.#untried.length > 0) {
-            this.#tookNewest = this.braked || (this.wary && !this.#tookNewest);
+            this.#tookNewest = this.isBreakerOpen || (this.hasRecentFailure && !this.#tookNewest);
             run = this.#tookNewest ? this.#untried.pop() : this.#untried.shift();
         }
         if (!run)
@@ -168,7 +174,7 @@ class Window {
         if (run.failures++ > 0)
             return;
         run.firstFailedAtAttempt = this.#attempts;
-        this.#successesNeeded = waryFor;
+        this.#successesNeeded = successesToRecover;
         this.#failedFirstAttempts++;
         this.#failing++;
     }
@@ -210,7 +216,7 @@ class Window {
         if (following && wasFirstOfKey)
             this.#makeReady(following);
     }
-    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isHopeless`. */
+    /** Finishes a record that has become a dead letter, and marks its key as failing; see `isKeyAtFault`. */
     giveUp(offset) {
         const run = this.#byFirst.get(offset);
         if (run?.key && run.failures > 0)
@@ -221,7 +227,7 @@ class Window {
      * Tells whether a record's key has had a dead letter and no success since, while other keys have succeeded. That rules out a
      * general outage.
      */
-    isHopeless(offset) {
+    isKeyAtFault(offset) {
         const failingSince = this.#byFirst.get(offset)?.key?.failingSinceAttempt ?? 0;
         return failingSince > 0 && this.#newestAcceptedAttempt > failingSince;
     }
@@ -229,11 +235,11 @@ class Window {
      * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
      * has filled the window, from blocking all other keys.
      */
-    sheds(offset) {
-        return this.isHopeless(offset) && this.room === 0;
+    shouldGiveUpEarly(offset) {
+        return this.isKeyAtFault(offset) && this.room === 0;
     }
     /** Closes the circuit breaker. */
-    unbrake() {
+    closeBreaker() {
         this.#failedFirstAttempts = 0;
     }
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
@@ -306,8 +312,8 @@ class Window {
     }
     #noteAccepted(run) {
         this.#newestAcceptedAttempt = Math.max(this.#newestAcceptedAttempt, run.lastAttempt);
-        this.unbrake();
-        if (run.failures === 0 && this.wary)
+        this.closeBreaker();
+        if (run.failures === 0 && this.hasRecentFailure)
             this.#successesNeeded--;
         if (run.key)
             run.key.failingSinceAttempt = 0;

@@ -99,7 +99,6 @@ async function prepare(job, transforms) {
         claim.untilClosed = true;
         job.onGateway = limits.isGateway;
         job.takesPositions = limits.takesPositions;
-        job.program.usesOffers = limits.takesOffers;
         job.maxDoneRanges = limits.maxDoneRanges;
         await warnOfIdleWorkers(job, transforms);
     }
