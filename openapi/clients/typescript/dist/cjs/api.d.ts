@@ -2646,6 +2646,12 @@ export interface components {
             earliestOffset: number;
             /**
              * Format: int64
+             * @description The number of records between earliestOffset and nextOffset that were erased; absent if there are none.
+             * @example 0
+             */
+            erased?: number;
+            /**
+             * Format: int64
              * @description The offset of the next record that will be appended (the high watermark).
              * @example 3
              */
@@ -4396,11 +4402,21 @@ export interface components {
              */
             name: string;
             /**
+             * @description True if state is `waiting`, the consumer is no push, and no worker holds one of its partitions or has asked for records in the last seconds; otherwise absent.
+             * @example false
+             */
+            noWorker?: boolean;
+            /**
              * @description How the consumer finished with the record. Present only if state is `passed`, or if a push has resent the record. `delivered`: the push's target accepted the record. `handled`: a worker committed it. `skipped`: a seek moved past it, the consumer started after it, or it was trimmed first. `filtered`: the push's filter excluded it. `unknown`: the server cannot tell, for example for records consumed before release 0.8.
              * @example delivered
              * @enum {string}
              */
             outcome?: "delivered" | "handled" | "skipped" | "filtered" | "unknown";
+            /**
+             * @description True if the consumer is a push that is paused, so that it neither delivers nor resends records; otherwise absent.
+             * @example false
+             */
+            paused?: boolean;
             /**
              * @description Whether the consumer is a push, whose records the server delivers to a URL.
              * @example true
@@ -9758,6 +9774,7 @@ export interface operations {
                      *         {
                      *           "bytes": 312,
                      *           "earliestOffset": 0,
+                     *           "erased": 0,
                      *           "nextOffset": 3,
                      *           "parked": 0,
                      *           "partition": 0,
@@ -9836,6 +9853,7 @@ export interface operations {
                      * @example {
                      *       "bytes": 312,
                      *       "earliestOffset": 0,
+                     *       "erased": 0,
                      *       "nextOffset": 3,
                      *       "parked": 0,
                      *       "partition": 0,
@@ -10849,6 +10867,7 @@ export interface operations {
                      * @example {
                      *       "bytes": 312,
                      *       "earliestOffset": 0,
+                     *       "erased": 0,
                      *       "nextOffset": 3,
                      *       "parked": 0,
                      *       "partition": 0,
@@ -11668,7 +11687,9 @@ export interface operations {
                      *           "filtered": false,
                      *           "letter": null,
                      *           "name": "shop",
+                     *           "noWorker": false,
                      *           "outcome": "delivered",
+                     *           "paused": false,
                      *           "push": true,
                      *           "retriedTo": "orders-billing-retry",
                      *           "state": "dead-letter"
