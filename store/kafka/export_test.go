@@ -359,6 +359,15 @@ func (s *Store) WriteMarkOfName(ctx context.Context, name string) {
 	s.ensureMark(ctx, groupMark{key: producerMarkKey(name)})
 }
 
+// WriteMarkOfConsumer does the last step of a consumer's commit.
+func (s *Store) WriteMarkOfConsumer(ctx context.Context, topic, name string) error {
+	c, err := s.loadConsumer(ctx, topic, name)
+	if err != nil {
+		return err
+	}
+	return s.writeInternalRecords(ctx, c.mark().toRecord())
+}
+
 // SaveBookmarks acts as if a named producer had stored one record with this bookmark in each of a topic's partitions.
 func (s *Store) SaveBookmarks(ctx context.Context, id int64, topic string, partitions int, bookmark string) error {
 	decide := func(ctx context.Context, t *transaction) error {

@@ -37,6 +37,17 @@ type groupMark struct {
 	Owner   string `json:",omitzero"` // besides an admin, only the owner may delete the mark
 	Topic   string `json:",omitzero"` // of a consumer
 	TopicID string `json:",omitzero"`
+
+	// These fields make the record a deletion note instead; see group_marks_deletions.go.
+	DeletedConsumer string `json:",omitzero"`
+	DeletedAt       int64  `json:",omitzero"` // in Unix milliseconds
+}
+
+func (m groupMark) isDeletionNote() bool { return m.DeletedConsumer != "" }
+
+func (m groupMark) toRecord() *batch.Record {
+	value, _ := json.Marshal(m) // strings and numbers can always be encoded
+	return newSettingsTopicRecord(m.key, value)
 }
 
 func consumerMarkKey(topicID, name string) string { return groupMarkPrefix + topicID + "/" + name }
@@ -56,9 +67,10 @@ func (n *namedProducer) mark() groupMark {
 
 // groupMarks is this server's copy of the marks in the settings topic. The zero value is ready to use.
 type groupMarks struct {
-	mu       sync.Mutex
-	byKey    map[string]groupMark
-	failedAt time.Time // when a commit last failed to write its mark
+	mu            sync.Mutex
+	byKey         map[string]groupMark
+	deletionNotes map[string]groupMark // the few entries of byKey that are deletion notes
+	failedAt      time.Time            // when a commit last failed to write its mark
 
 	writes sharedCalls[groupMark, struct{}]
 }
@@ -71,19 +83,24 @@ func (g *groupMarks) applyRecord(key string, value []byte) {
 	mark := groupMark{key: key}
 	if json.Unmarshal(value, &mark) != nil {
 		delete(g.byKey, key)
+		delete(g.deletionNotes, key)
 		return
 	}
 
 	if g.byKey == nil {
-		g.byKey = map[string]groupMark{}
+		g.byKey, g.deletionNotes = map[string]groupMark{}, map[string]groupMark{}
 	}
 	g.byKey[key] = mark
+	if mark.isDeletionNote() {
+		g.deletionNotes[key] = mark
+	}
 }
 
 func (g *groupMarks) clear() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	clear(g.byKey)
+	clear(g.deletionNotes)
 }
 
 func (g *groupMarks) get(key string) (mark groupMark, exists bool) {
@@ -126,8 +143,7 @@ func (s *Store) ensureMark(ctx context.Context, mark groupMark) {
 	ctx, cancel := context.WithTimeout(detachContext(ctx), markTimeout)
 	defer cancel()
 	_, err := s.marks.writes.do(ctx, mark, func(ctx context.Context) (struct{}, error) {
-		value, _ := json.Marshal(mark) // strings and numbers can always be encoded
-		return struct{}{}, s.writeInternalRecords(ctx, newSettingsTopicRecord(mark.key, value))
+		return struct{}{}, s.writeInternalRecords(ctx, mark.toRecord())
 	})
 
 	if err != nil && store.CodeOf(err) != store.CodeDraining {
@@ -182,10 +198,21 @@ func (s *Store) deleteMarksOfDeletedTopics(ctx context.Context) error {
 	return s.deleteMarks(ctx, gone...)
 }
 
-// checkConsumerIsNew fails if a consumer that has no offsets has had some before.
+// findForgottenConsumer is for a consumer that has no offsets, and reports whether Kafka has forgotten it.
+func (s *Store) findForgottenConsumer(c *consumerState) (mark groupMark, isForgotten bool) {
+	if len(s.marks.keysOfDeletionNotes(c)) > 0 {
+		return groupMark{}, false
+	}
+	return s.marks.get(c.mark().key)
+}
+
+// checkConsumerIsNew fails if a consumer that has no offsets has had some before, and has not been deleted.
 func (s *Store) checkConsumerIsNew(ctx context.Context, c *consumerState) error {
-	if err := s.readSettingsNow(ctx); err != nil || !s.marks.has(c.mark().key) {
+	if err := s.readSettingsNow(ctx); err != nil {
 		return err
+	}
+	if _, isForgotten := s.findForgottenConsumer(c); !isForgotten {
+		return nil
 	}
 
 	// Kafka also deletes the offsets together with their topic, and the cached metadata may be from before that.

@@ -58,7 +58,7 @@ func (s *Store) renewIdleGroups(ctx context.Context, maxAge time.Duration) (fail
 			failed = cmp.Or(failed, r.renewGroup(ctx, group, offsets))
 		}
 	}
-	return cmp.Or(failed, s.deleteMarksOfDeletedTopics(ctx))
+	return cmp.Or(failed, s.deleteMarksOfDeletedTopics(ctx), s.removeOldDeletionNotes(ctx, min(maxAge, deletionNoteLifetime)))
 }
 
 // A renewal is one scan for idle groups. The offsets of the scan may be stale, so they only select the groups. Each
