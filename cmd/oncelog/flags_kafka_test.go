@@ -48,3 +48,14 @@ func TestKafkaTokenFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaKeysAreLimitedUnlessTheFlagIsZero(t *testing.T) {
+	t.Parallel()
+	for want, flag := range map[int64]*int64{2_000_000: nil, 0: new(int64(0)), 5: new(int64(5))} {
+		flags := kafkaFlags{Kafka: []string{"kafka:9092"}, KafkaMaxKeys: flag}
+		must(t, flags.validate())
+		if got := flags.maxKeys(); got != want {
+			t.Errorf("the limit is %d, want %d", got, want)
+		}
+	}
+}

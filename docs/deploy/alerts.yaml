@@ -332,12 +332,12 @@ groups:
           description: The status page names it. Create a token with the same --name, or retries are stored again. Give it to the program, and revoke the old one by its id.
 
       - alert: OncelogKafkaKeys
-        # The finding comes at 80 % of --kafka-max-keys, or at 2 million keys without that flag.
+        # The finding comes at 80 % of --kafka-max-keys, or at 2 million keys if that flag is 0.
         expr: oncelog_kafka_keys and ignoring (code) (oncelog_findings_open{code="kafka-keys"} > 0)
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanize }} idempotency keys and producer ids are filling the heap of the Kafka brokers."
-          description: Requests with a key are refused at --kafka-max-keys. Without that flag, the brokers can run out of memory. docs/scale.md lists the ways out.
+          description: Requests with a key are refused at --kafka-max-keys. If that flag is 0, the brokers can run out of memory. docs/scale.md lists the ways out.
 
       - alert: OncelogKafkaVersion
         expr: oncelog_findings_open{code="kafka-version"} > 0
