@@ -36,6 +36,18 @@ func TestDeletedConsumerStartsAgainAlthoughItsMarkLandsLate(t *testing.T) {
 	g.want("POST"+consumer+"/claim", `{"member":"m"}`, 422, "Kafka no longer has the positions")
 }
 
+// A gateway that lacks deletion notes refuses the consumer, and advises deleting it again.
+func TestLateMarkCanBeDeleted(t *testing.T) {
+	t.Parallel()
+	job := newIdleJob(t, open(t))
+	job.deleteConsumerBeforeLateMark()
+
+	g := newHTTPGateway(t, job.engine)
+	name := job.partition.Topic
+	g.want("DELETE /topics/"+name+"/consumers/"+name, "", 204, "")
+	job.wantMarks(2) // the name's mark, and the deletion note
+}
+
 // The renewal would disturb other tests, so this one is not parallel.
 func TestRenewalRemovesOldDeletionNotesAndLateMarks(t *testing.T) {
 	job := newIdleJob(t, open(t))

@@ -198,21 +198,15 @@ func (s *Store) deleteMarksOfDeletedTopics(ctx context.Context) error {
 	return s.deleteMarks(ctx, gone...)
 }
 
-// findForgottenConsumer is for a consumer that has no offsets, and reports whether Kafka has forgotten it.
-func (s *Store) findForgottenConsumer(c *consumerState) (mark groupMark, isForgotten bool) {
-	if len(s.marks.keysOfDeletionNotes(c)) > 0 {
-		return groupMark{}, false
-	}
-	return s.marks.get(c.mark().key)
+// isForgotten is for a consumer that has no offsets, and reports whether Kafka has forgotten it.
+func (s *Store) isForgotten(c *consumerState) bool {
+	return len(s.marks.keysOfDeletionNotes(c)) == 0 && s.marks.has(c.mark().key)
 }
 
 // checkConsumerIsNew fails if a consumer that has no offsets has had some before, and has not been deleted.
 func (s *Store) checkConsumerIsNew(ctx context.Context, c *consumerState) error {
-	if err := s.readSettingsNow(ctx); err != nil {
+	if err := s.readSettingsNow(ctx); err != nil || !s.isForgotten(c) {
 		return err
-	}
-	if _, isForgotten := s.findForgottenConsumer(c); !isForgotten {
-		return nil
 	}
 
 	// Kafka also deletes the offsets together with their topic, and the cached metadata may be from before that.
@@ -243,7 +237,8 @@ func (m groupMark) newUnknownError(code store.Code, detail string) error {
 func explainForgottenConsumer(topic, name string) string {
 	return fmt.Sprintf("Kafka no longer has the positions of the consumer %[2]q, which would get all records of %[1]q "+
 		"again; stop its workers or delete its push, and run: oncelog consumers delete %[1]s %[2]s; "+
-		"then set its position with oncelog consumers seek, unless it should start from the beginning", topic, name)
+		"then, unless it should start from the beginning, set its position with oncelog consumers seek, "+
+		"using the token of its workers", topic, name)
 }
 
 func explainForgottenName(name string) string {
