@@ -93,6 +93,11 @@ func CountDeadLettersOfTopic(ctx context.Context, client *producer.Client, topic
 	ctx, cancel := context.WithTimeout(ctx, deadLetterCountTimeout)
 	defer cancel()
 
+	// The reader below would keep retrying a server that is down, and delay the command's error.
+	if _, err := client.Topic(ctx, topic); err != nil {
+		return DeadLetterCount{mayBeShort: true}
+	}
+
 	origins, originsErr := findOriginsOfDeadLetters(ctx, client, topic)
 	origins[topic] = true
 
