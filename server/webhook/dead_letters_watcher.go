@@ -203,7 +203,8 @@ func deadLetterFinding(c *letters.Summary, isPush bool) *openapi.Finding {
 	if full {
 		f.Advice = fmt.Sprintf("The server keeps the first %d letters of a topic, "+
 			"or as many as fit into this consumer's share of its memory. "+
-			"Resend or dismiss those, and then trim them from topic %q with oncelog topic trim.",
+			"Resend, retry or dismiss those, for every consumer that shares the topic %q. "+
+			"Then delete only those with oncelog topic trim.",
 			letters.MaxDeadLetters, dead)
 	}
 	f.Since = codec.FormatTime(since)

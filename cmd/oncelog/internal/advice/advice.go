@@ -10,7 +10,7 @@ import (
 // be empty and must already be shell-quoted; the names never need quoting. If a name begins with a hyphen, all
 // names are placed last, after "--", so that the name is not parsed as a flag.
 func Command(command, flags string, names ...string) string {
-	if flags != "" {
+	if flags = strings.TrimSpace(flags); flags != "" {
 		flags = " " + flags
 	}
 	if slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(name, "-") }) {

@@ -298,7 +298,7 @@ func (r *Run) Damage() error {
 	if len(r.corruptPartitions) == 0 {
 		return nil
 	}
-	return fmt.Errorf("records are damaged in %s, and the search ended there; trim the damaged records, "+
-		"and run this command again",
+	return fmt.Errorf("records are damaged in %s, and the search ended there; "+
+		"repair them as oncelog findings advises, and run this command again",
 		strings.Join(slices.Sorted(maps.Keys(r.corruptPartitions)), ", "))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/advice"
 	"github.com/oncelog/oncelog/producer"
@@ -56,13 +57,7 @@ func (p *partition) explainRefusedRecord(ctx context.Context, e *producer.Error,
 		return ctx.Err() // the session has ended for another reason, and the limits may be unknown
 	}
 
-	// Erasure is the only way to skip a record, because a partition with a usable bookmark ignores the consumer.
-	save := fmt.Sprintf("--partition %d --from %d --limit 1 --output json --url %s", p.number, offset, s.From)
-	erase := fmt.Sprintf("--partition %d --offset %d --url %s", p.number, offset, s.From)
-	steps = append(steps,
-		"only if the record itself is at fault and must be skipped, save the output of: "+
-			advice.Command("consume", save, p.topic),
-		"and then erase it permanently from the source: "+advice.Command("topic erase", erase, p.topic))
+	steps = append(steps, p.adviseSkipping(offset)...)
 
 	s.logf("%s: the record at offset %d, of about %d bytes, %s %s: %v",
 		p.topicPartition, offset, refused.bytes, problem, s.To, e)
@@ -71,6 +66,23 @@ func (p *partition) explainRefusedRecord(ctx context.Context, e *producer.Error,
 	}
 	return fmt.Errorf("stopped at offset %d of %s, whose earlier records are relayed; "+
 		"follow the advice above, and start the relay again", offset, p.topicPartition)
+}
+
+// adviseSkipping says how to skip a record. Erasure is the only way, because a partition with a usable bookmark ignores
+// the consumer. So there is none for a source that cannot erase.
+func (p *partition) adviseSkipping(offset int64) (steps []string) {
+	s := p.session
+	if !slices.Contains(s.sourceLimits.Capabilities, "erase") {
+		return nil
+	}
+
+	save := fmt.Sprintf("--partition %d --from %d --limit 1 --output json --url %s", p.number, offset, s.From)
+	erase := fmt.Sprintf("--partition %d --offset %d --url %s", p.number, offset, s.From)
+	return []string{
+		"only if the record itself is at fault and must be skipped, save the output of: " +
+			advice.Command("consume", save, p.topic),
+		"and then erase it permanently from the source: " + advice.Command("topic erase", erase, p.topic),
+	}
 }
 
 // adviseLimits says how to raise each limit that is below size. It leaves out the others, which it would lower.
