@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/oncelog/oncelog/server/internal/place"
 	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/traits"
 	"github.com/oncelog/oncelog/store"
@@ -22,7 +23,7 @@ func prefersPartitionByKey(r *http.Request) bool {
 // preferredPartitionCount returns the number of partitions with which the client says that it has routed a batch, or 0.
 // A batch with sequence numbers cannot be moved, so it is refused if that number is outdated.
 func preferredPartitionCount(r *http.Request) (int, error) {
-	text, ok := preference(r, "partition-count")
+	text, ok := place.Preference(r.Header, "partition-count")
 	if !ok {
 		return 0, nil
 	}
