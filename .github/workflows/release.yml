@@ -34,7 +34,7 @@ jobs:
     permissions:
       contents: write # to create the release
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # Go and GoReleaser take the version from the tags
           persist-credentials: false
@@ -44,14 +44,14 @@ jobs:
           version=${GITHUB_REF_NAME#v}
           grep -F "__version__ = \"${version%%-*}\"" openapi/clients/python/src/oncelog/__init__.py
           grep -F "\"version\": \"${version%%-*}\"" openapi/clients/typescript/package.json
-      - uses: actions/setup-go@v6
+      - uses: actions/setup-go@v7
         with:
           go-version: "1.27"
           cache: false # a release reuses nothing that another run has built
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
       - uses: goreleaser/goreleaser-action@v7

@@ -22,7 +22,7 @@ x-oncelog: &oncelog
 
 services:
   s3:
-    image: docker.io/versity/versitygw:v1.8.0 # Versity S3 Gateway
+    image: docker.io/versity/versitygw:v1.12.0 # Versity S3 Gateway
     # A folder in its data directory is a bucket.
     entrypoint: [sh, -c, "mkdir -p /data/oncelog && exec versitygw --quiet --keep-alive posix /data"]
     environment: {ROOT_ACCESS_KEY: *user, ROOT_SECRET_KEY: *password, VGW_PORT: ":7070", VGW_HEALTH: /health}
