@@ -1,26 +1,29 @@
 package input
 
 import (
-	"encoding/csv"
-	"encoding/json/jsontext"
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
-// A csvReader turns each row of a CSV file into a JSON object of strings, whose fields the header names. csv_header.go
-// reads the header, and csv_lines.go supplies the text.
+// A csvReader turns each row of a CSV file into a JSON object of strings. It first finds the header (csv_header.go),
+// and then reads the rows (this file). csv_lines.go splits the text into rows and fields.
 type csvReader struct {
-	opts   *Options
-	lines  *csvLines
-	parser *csv.Reader
+	opts  *Options
+	lines *csvLines
 
-	columns    []string // nil until the header is read; a column without a name has ""
-	prefixes   [][]byte // for each column, its name in quotes and a colon
-	headerLine int
+	// findHeader sets these fields.
+	columns     *csvColumns
+	dialect     csvDialect
+	headerLine  int  // with [Options.CSVColumns], the line of the first row
+	hasPreamble bool // the file has a line for Excel or PowerShell above its header
 	// hasSeparator is false if the header has a single column, and nothing says which separator the file uses.
 	hasSeparator bool
+
+	firstRowLine int
+	rowWidth     int // the number of fields that the first row has, and all others must have; 0 before that row
 
 	ahead []csvRow // the first rows, which were read before any was returned
 	err   error    // returned once those are used up
@@ -35,21 +38,11 @@ type csvRow struct {
 // errRowShape is the cause of all errors about a row that does not fit the header.
 var errRowShape = errors.New("each row must have the header's columns")
 
-// rowsBelowTitle is how many rows may come between a title and the real header.
-const rowsBelowTitle = 20
-
-func newCSVReader(lines *csvLines, o *Options) *csvReader {
-	parser := csv.NewReader(lines)
-	parser.FieldsPerRecord = -1 // checkShape counts them, after empty rows are skipped
-	parser.ReuseRecord = true
-	return &csvReader{opts: o, lines: lines, parser: parser}
-}
-
 // next returns the next row that is not empty, or io.EOF.
 func (c *csvReader) next() (csvRow, error) {
 	if c.columns == nil && c.err == nil {
-		if c.err = c.readHeader(); c.err == nil {
-			c.readAhead()
+		if c.err = c.findHeader(); c.err == nil {
+			c.err = c.readAhead()
 		}
 	}
 
@@ -64,103 +57,127 @@ func (c *csvReader) next() (csvRow, error) {
 	return c.readRow()
 }
 
-// readAhead checks the first rows, as far as they have arrived. A title that was taken for the header shows only at
-// the real header, and the lines between the two must not become records.
-func (c *csvReader) readAhead() {
-	for len(c.ahead) == 0 || len(c.ahead) < rowsBelowTitle && c.lines.hasMore() {
+// readAhead checks the first rows, as far as they have arrived, and drops them all if one does not fit. A title that
+// was taken for the header shows only at the real header, and the lines between the two must not become records.
+func (c *csvReader) readAhead() error {
+	for c.needsAnotherRow() || len(c.ahead) < maxTitleRows && c.lines.hasMore() {
 		row, err := c.readRow()
-		if errors.Is(err, errRowShape) {
-			c.ahead, err = nil, fmt.Errorf("%w%s", err, c.titleHint())
-		}
-		if err != nil {
-			c.err = err
-			return
+		switch {
+		case errors.Is(err, errRowShape), errors.Is(err, errInvalidCSV) && len(c.ahead) == 0:
+			c.ahead = nil
+			return fmt.Errorf("%w%s", err, c.titleHint())
+		case err != nil:
+			return err
 		}
 		c.ahead = append(c.ahead, row)
 	}
+	return nil
 }
 
-func (c *csvReader) titleHint() string {
-	return fmt.Sprintf("; if line %d is a title, delete everything above the header", c.headerLine)
+// needsAnotherRow reports whether readAhead must wait for a row. If the first is longer than the header, only the
+// second shows whether all rows end with a separator, or the first has one within a value.
+func (c *csvReader) needsAnotherRow() bool {
+	return len(c.ahead) == 0 || len(c.ahead) == 1 && c.rowWidth > len(c.columns.names)
 }
 
 // readRow returns the next row that has data.
 func (c *csvReader) readRow() (csvRow, error) {
+	fields, err := c.readDataFields()
+	if err != nil {
+		return csvRow{}, err
+	}
+	if err := c.checkShape(fields); err != nil {
+		return csvRow{}, err
+	}
+
+	c.warnIfRowsAreSwallowed(fields)
+	return csvRow{c.columns.toJSON(fields, len(c.lines.row)), c.lines.firstLine}, nil
+}
+
+// readDataFields passes over empty rows, and over the preamble and the header of each file that was joined to the first.
+func (c *csvReader) readDataFields() ([]string, error) {
+	// In a file with one column, a row that looks like a header or a preamble may just as well be a value.
+	hasSeveralColumns := len(c.columns.names) > 1
+	mayBeHeader := hasSeveralColumns
+
 	for {
-		if err := c.lines.beginRow(); err != nil {
-			return csvRow{}, err
+		fields, err := c.lines.readFields(c.dialect)
+		switch {
+		case err != nil:
+			return nil, err
+		case isEmptyRow(fields):
+		case (hasSeveralColumns || c.hasPreamble) && isPreamble(c.lines.row):
+			mayBeHeader = true
+		case !mayBeHeader || !c.columns.areAllNamedIn(fields):
+			return fields, nil
+		case c.columns.areInOrderIn(fields):
+			c.warn("line %d repeats the header, and is skipped", c.lines.firstLine)
+			mayBeHeader = hasSeveralColumns
+		case c.columns.countNames() == 1:
+			return fields, nil
+		default:
+			return nil, fmt.Errorf("line %d has the names of the columns in another order than %s; "+
+				"if files were joined, import each on its own", c.lines.firstLine, c.describeHeader())
 		}
-		fields, err := c.parseRow()
-		if err != nil {
-			return csvRow{}, err
-		}
-
-		if !c.isSkipped(fields) {
-			if err := c.checkShape(fields); err != nil {
-				return csvRow{}, err
-			}
-			return csvRow{c.toJSON(fields), c.lines.firstLine}, nil
-		}
 	}
 }
 
-// parseRow returns the fields of the row that c.lines has begun.
-func (c *csvReader) parseRow() ([]string, error) {
-	fields, err := c.parser.Read()
-	switch {
-	case !errors.Is(err, csv.ErrQuote) && !errors.Is(err, csv.ErrBareQuote):
-		return fields, err
-	case errors.Is(err, csv.ErrQuote) && c.lines.hasEnded:
-		return nil, fmt.Errorf("line %d opens a quote that is never closed", c.lines.firstLine)
-	}
+func isEmptyRow(fields []string) bool { return !slices.ContainsFunc(fields, hasValue) }
 
-	hint := ""
-	if len(c.ahead) == 0 && c.columns != nil {
-		hint = c.titleHint()
-	}
-	return nil, fmt.Errorf("line %d is not valid CSV with the separator %q: %w; a field that contains a quote must be "+
-		"in quotes, with that quote doubled%s", c.lines.firstLine, c.parser.Comma, errors.Unwrap(err), hint)
-}
+func hasValue(field string) bool { return strings.TrimSpace(field) != "" }
 
-// isSkipped reports whether a row is empty, or is the header of another file that was joined to this one.
-func (c *csvReader) isSkipped(fields []string) bool {
-	isName := func(field, column string) bool { return strings.TrimSpace(field) == column }
-	if len(fields) == 1 || !slices.EqualFunc(fields, c.columns, isName) {
-		return isEmptyRow(fields)
-	}
-
-	if c.opts.Warn != nil {
-		c.opts.Warn(fmt.Sprintf("line %d repeats the header, and is skipped", c.lines.firstLine))
-	}
-	return true
-}
-
-func isEmptyRow(fields []string) bool {
-	return !slices.ContainsFunc(fields, func(field string) bool { return strings.TrimSpace(field) != "" })
-}
-
-// checkShape fails with [errRowShape] if a row does not fit the header. Spreadsheets add empty columns, so a column
-// needs no name as long as it has no values.
+// checkShape fails with [errRowShape] if a row does not fit the header.
 func (c *csvReader) checkShape(fields []string) error {
-	line := c.lines.firstLine
-	if !c.hasSeparator {
-		if found := findSeparators(c.lines.row, csvSeparators); len(found) > 0 {
-			return fmt.Errorf("line %d has %q, but the header in line %d has one column; %w; "+
-				"if that is part of a value, give another --csv-separator", line, found[0], c.headerLine, errRowShape)
-		}
+	if err := c.checkSingleColumn(fields); err != nil {
+		return err
+	}
+	if err := c.checkWidth(fields); err != nil {
+		return err
 	}
 
-	if len(fields) != len(c.columns) {
-		return fmt.Errorf("line %d has %s, but the header in line %d has %d; %w",
-			line, countFields(len(fields)), c.headerLine, len(c.columns), errRowShape)
-	}
-	for i, name := range c.columns {
-		if name == "" && strings.TrimSpace(fields[i]) != "" {
-			return fmt.Errorf("line %d has a value in column %d, which has no name in the header in line %d; %w",
-				line, i+1, c.headerLine, errRowShape)
-		}
+	if i := c.columns.indexOfUnnamedValue(fields); i >= 0 {
+		return fmt.Errorf("line %d has a value in column %d, which has no name in %s; %w",
+			c.lines.firstLine, i+1, c.describeHeader(), errRowShape)
 	}
 	return nil
+}
+
+// checkSingleColumn refuses any separator outside of quotes, if the header has had none.
+func (c *csvReader) checkSingleColumn(fields []string) error {
+	if c.hasSeparator {
+		return nil
+	}
+
+	row := c.lines.row
+	i := bytes.IndexAny(row, csvSeparators)
+	if isOneQuotedField := len(fields) == 1 && row[0] == '"'; isOneQuotedField || i < 0 {
+		return nil
+	}
+	return fmt.Errorf("line %d has %q, but %s has one column; %w; if that is part of a value, give another --csv-separator",
+		c.lines.firstLine, row[i], c.describeHeader(), errRowShape)
+}
+
+// checkWidth lets the first row differ from the header in empty fields at the end, because some programs end only the
+// rows or only the header with a separator. All rows must then agree, or a separator within a value would go unnoticed.
+func (c *csvReader) checkWidth(fields []string) error {
+	names := c.columns.names
+	if c.rowWidth == 0 {
+		c.rowWidth, c.firstRowLine = len(names), c.lines.firstLine
+		shared := min(len(fields), len(names))
+		if len(fields) > 1 && isEmptyRow(fields[shared:]) && isEmptyRow(names[shared:]) {
+			c.rowWidth = len(fields)
+		}
+	}
+
+	switch {
+	case len(fields) == c.rowWidth:
+		return nil
+	case c.rowWidth != len(names):
+		return fmt.Errorf("line %d has %s, but line %d has %d, and %s has %d; %w", c.lines.firstLine,
+			countFields(len(fields)), c.firstRowLine, c.rowWidth, c.describeHeader(), len(names), errRowShape)
+	}
+	return fmt.Errorf("line %d has %s, but %s has %d; %w",
+		c.lines.firstLine, countFields(len(fields)), c.describeHeader(), len(names), errRowShape)
 }
 
 func countFields(n int) string {
@@ -170,19 +187,22 @@ func countFields(n int) string {
 	return fmt.Sprintf("%d fields", n)
 }
 
-// toJSON encodes a row that fits the header. --name and each:digest compare these bytes with those of earlier runs,
-// so the encoding must never change.
-func (c *csvReader) toJSON(fields []string) []byte {
-	object := make([]byte, 0, len(c.lines.row)+16*len(fields))
-	separator := byte('{')
-	for i, name := range c.columns {
-		if name == "" {
-			continue
-		}
-
-		object = append(append(object, separator), c.prefixes[i]...)
-		object, _ = jsontext.AppendQuote(object, fields[i]) // fails only for invalid UTF-8, which csvLines refuses
-		separator = ','
+// warnIfRowsAreSwallowed warns of a field that may consist of several rows. Many programs quote nothing between tabs,
+// so a value may begin with a quote that only a later row happens to close.
+func (c *csvReader) warnIfRowsAreSwallowed(fields []string) {
+	if c.dialect.separators != "\t" || c.lines.firstLine == c.lines.linesRead {
+		return
 	}
-	return append(object, '}')
+
+	spansRows := func(field string) bool { return strings.Contains(field, "\t") && strings.Contains(field, "\n") }
+	if slices.ContainsFunc(fields, spansRows) {
+		c.warn("line %d opens a quote that is closed in line %d, so those lines are one record; "+
+			"if they are separate rows, export them as CSV, with quotes", c.lines.firstLine, c.lines.linesRead)
+	}
+}
+
+func (c *csvReader) warn(format string, args ...any) {
+	if c.opts.Warn != nil {
+		c.opts.Warn(fmt.Sprintf(format, args...))
+	}
 }

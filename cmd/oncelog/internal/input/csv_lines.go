@@ -2,84 +2,137 @@ package input
 
 import (
 	"bytes"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"unicode/utf8"
 )
 
-// csvLines feeds the lines of a [Reader] to the CSV parser, and holds the text of the current row. It supplies a line
-// only when the parser asks for it, so a row is not delayed by the next, and an unclosed quote cannot fill the memory.
+// csvLines joins the lines of a [Reader] into rows, and splits those into fields. It reads a line only when the row
+// needs it, so a row is not delayed by the next.
 type csvLines struct {
 	from *Reader
 
-	row       []byte // the current row's lines so far, each with a line feed
-	consumed  int    // how much of row the parser has read
+	row       []byte // the current row's lines, each with a line feed
 	firstLine int    // the number of the line on which the row begins
-	hasEnded  bool   // the input has no more lines
+	rowStart  csvPosition
+
+	parser      *csv.Reader
+	parserInput bytes.Reader
+
+	// While isKeeping is true, each new line is added to kept, so that the search for the header can read it again.
+	// Assigning an earlier csvPosition goes back to it.
+	csvPosition
+	isKeeping bool
+	kept      []byte
+	err       error // io.EOF or the error that follows the last line
 }
 
-// beginRow forgets the current row, and reads the first line of the next. It skips blank lines.
-func (l *csvLines) beginRow() error {
-	for {
-		l.row, l.consumed = l.row[:0], 0
-		if err := l.addLine(); err != nil || !isBlank(l.row) {
-			return err
-		}
+// A csvPosition says which line is read next.
+type csvPosition struct {
+	linesRead  int
+	keptOffset int
+}
+
+func newCSVLines(from *Reader) *csvLines {
+	l := &csvLines{from: from, isKeeping: true}
+	l.parser = csv.NewReader(&l.parserInput)
+	l.parser.FieldsPerRecord = -1 // the caller counts them, after it has skipped empty rows
+	l.parser.ReuseRecord = true
+	// This makes a quote within an unquoted field text. It would also let a broken quoted field swallow the next rows,
+	// but readRow refuses those.
+	l.parser.LazyQuotes = true
+	return l
+}
+
+// readFields reads the next row that is not blank. The slice is valid until the next call.
+func (l *csvLines) readFields(d csvDialect) ([]string, error) {
+	if err := l.readRow(d); err != nil {
+		return nil, err
 	}
+
+	l.parser.Comma, l.parser.TrimLeadingSpace = d.separator(), d.trimsSpace
+	l.parserInput.Reset(l.row)
+	return l.parser.Read()
 }
 
-// readWholeRow is like beginRow, but also reads the lines that continue a quoted field.
-func (l *csvLines) readWholeRow() error {
-	if err := l.beginRow(); err != nil {
+// readRow puts the next row that is not blank into l.row. After an error, l.row has the part that was read.
+func (l *csvLines) readRow(d csvDialect) error {
+	line, err := l.beginRow()
+	if err != nil {
 		return err
 	}
 
-	for counted, quotes := 0, 0; ; {
-		quotes += bytes.Count(l.row[counted:], []byte(`"`))
-		counted = len(l.row)
-		if quotes%2 == 0 || l.hasEnded { // the parser reports a quote that is still open
+	for isQuoted := false; ; {
+		if isQuoted, err = d.followQuotes(line, isQuoted); err != nil {
+			return fmt.Errorf("line %d %w with the separator %q: %w", l.firstLine, errInvalidCSV, d.separator(), err)
+		}
+		if !isQuoted {
 			return nil
 		}
-		if err := l.addLine(); err != nil && !l.hasEnded {
+
+		line, err = l.addLine()
+		if errors.Is(err, io.EOF) {
+			return fmt.Errorf("line %d opens a quote that is never closed", l.firstLine)
+		}
+		if err != nil {
 			return err
 		}
 	}
 }
 
-func (l *csvLines) addLine() error {
-	line, err := l.from.readLine()
-	if err != nil {
-		l.hasEnded = errors.Is(err, io.EOF)
-		return err
-	}
+// unreadRow goes back to the start of the current row, which must have been kept.
+func (l *csvLines) unreadRow() { l.csvPosition = l.rowStart }
 
-	if len(l.row) == 0 {
-		l.firstLine = l.from.linesRead
+// beginRow forgets the current row, and reads the first line of the next. It skips blank lines.
+func (l *csvLines) beginRow() ([]byte, error) {
+	for {
+		l.row, l.firstLine, l.rowStart = l.row[:0], l.linesRead+1, l.csvPosition
+		if line, err := l.addLine(); err != nil || !isBlank(line) {
+			return line, err
+		}
 	}
+}
+
+// addLine adds the next line to the row, and returns it. The limit keeps an unclosed quote from filling the memory.
+func (l *csvLines) addLine() ([]byte, error) {
+	line, err := l.nextLine()
+	if err != nil {
+		return nil, err
+	}
+	l.linesRead++
 	l.row = append(append(l.row, line...), '\n')
 
 	switch maxBytes := l.from.opts.MaxBytes; {
 	case !utf8.Valid(line):
-		return fmt.Errorf(`line %d is not UTF-8; save the file as "CSV UTF-8", or %s`, l.from.linesRead, convertToUTF8Hint)
+		return nil, fmt.Errorf(`line %d is not UTF-8; save the file as "CSV UTF-8", or %s`, l.linesRead, convertToUTF8Hint)
 	case len(l.row) > maxBytes:
-		return fmt.Errorf("line %d begins a row of more than %d bytes, or opens a quote that is never closed%s",
+		return nil, fmt.Errorf("line %d begins a row of more than %d bytes, or opens a quote that is never closed%s",
 			l.firstLine, maxBytes, raiseLimitHint)
 	}
-	return nil
+	return line, nil
 }
 
-// hasMore reports whether more of the input has already arrived.
-func (l *csvLines) hasMore() bool { return l.from.in.Buffered() > 0 }
-
-func (l *csvLines) Read(p []byte) (int, error) {
-	if l.consumed == len(l.row) {
-		if err := l.addLine(); err != nil {
-			return 0, err
-		}
+// nextLine returns a kept line, or else a new one.
+func (l *csvLines) nextLine() (line []byte, _ error) {
+	if l.keptOffset < len(l.kept) {
+		line, _, _ = bytes.Cut(l.kept[l.keptOffset:], []byte("\n"))
+		l.keptOffset += len(line) + 1
+		return line, nil
 	}
 
-	n := copy(p, l.row[l.consumed:])
-	l.consumed += n
-	return n, nil
+	if l.err == nil {
+		line, l.err = l.from.readLine()
+	}
+	if l.err == nil && l.isKeeping {
+		l.kept = append(append(l.kept, line...), '\n')
+		l.keptOffset = len(l.kept)
+	}
+	return line, l.err
+}
+
+// hasMore reports whether the next line has begun to arrive, or is known not to exist.
+func (l *csvLines) hasMore() bool {
+	return l.keptOffset < len(l.kept) || l.err != nil || l.from.in.Buffered() > 0
 }

@@ -27,6 +27,10 @@ func TestCSVGivesTheSameRecordsHoweverItIsSaved(t *testing.T) {
 		"empty columns":         "#id#customer#\"a;b,c\"#\n#007#Zoë#\"ring\n\n\"\"twice\"\"\"#\n#2#ben##\n",
 		"spaces around names":   strings.Replace(clean, "#customer#", " # customer #", 1),
 		"a line for Excel":      "sep=#\n" + clean,
+		"a title":               "Orders\n\n" + clean,
+		"a padded title":        "Orders##\n" + clean,
+		"longer rows":           strings.NewReplacer("\"\n2#", "\"#\n2#", "ben#", "ben##").Replace(clean),
+		"a longer header":       strings.Replace(clean, "\n007", "#\n007", 1),
 		"two files were joined": strings.Replace(clean, "\n2#", "\nid#customer#\"a;b,c\"\n2#", 1),
 	} {
 		for _, separator := range csvSeparators {
@@ -55,11 +59,58 @@ func TestSeparatorOfCSV(t *testing.T) {
 		{0, "a,b\n1, 2\n", `{"a":"1","b":" 2"}`},
 		{';', "price\n12,50\n", `{"price":"12,50"}`},
 		{'|', "a|b\n1|2\n", `{"a":"1","b":"2"}`},
+		{0, "27\" size;b\n1;2\n", `{"27\" size":"1","b":"2"}`},
 	} {
 		got, err := readValues(Options{Format: CSV, CSVSeparator: c.separator}, c.input)
 		if strings.Join(got, "") != c.want || err != nil {
 			t.Errorf("%q: got %q, %v; want %s", c.input, got, err, c.want)
 		}
+	}
+}
+
+func TestCSVAsProgramsWriteIt(t *testing.T) {
+	t.Parallel()
+	const typeLine = "#TYPE Selected.Shop.Order\n"
+	for text, want := range map[string]string{
+		typeLine + "\"a\"\n\"1\"\n":                         `{"a":"1"}`,
+		strings.Repeat(typeLine+"\"a\"\n\"1\"\n\"a\"\n", 2): strings.Repeat(`{"a":"1"}{"a":"a"}`, 2),
+		strings.Repeat(typeLine+"a,b\n1,2\n", 2):            strings.Repeat(`{"a":"1","b":"2"}`, 2),
+		strings.Repeat("sep=;\na;b\n1;2\n", 2):              strings.Repeat(`{"a":"1","b":"2"}`, 2),
+		"#TYPE OF ITEM,b\n1,2\n":                            `{"#TYPE OF ITEM":"1","b":"2"}`,
+
+		",a\n0,x\n ,y\n":         `{"_row":"0","a":"x"}{"a":"y"}`,
+		"\"\",\"a\"\n\"r1\",x\n": `{"_row":"r1","a":"x"}`,
+
+		"a,b\n27\" screen,=\"007\"\n":         `{"a":"27\" screen","b":"=\"007\""}`,
+		"a,b,c\n27\",\"x,\n\"\"y\"\"\",5\"\n": `{"a":"27\"","b":"x,\n\"y\"","c":"5\""}`,
+		"a\tb\n1\t{\"x\": \"y\"}\n":           `{"a":"1","b":"{\"x\": \"y\"}"}`,
+
+		"a,b\nb,b\na,\n": `{"a":"b","b":"b"}{"a":"a","b":""}`,
+	} {
+		if got, _, err := readCSV(Options{}, text); got != want || err != nil {
+			t.Errorf("%q: got %s, %v; want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestLateErrorInCSVDoesNotSuggestATitle(t *testing.T) {
+	t.Parallel()
+	for _, row := range []string{`1,"x"y`, "1,2,3"} {
+		_, _, err := readCSV(Options{}, "a,b\n"+strings.Repeat("1,2\n", 498)+row+"\n")
+		if err == nil || !strings.HasPrefix(err.Error(), "line 500 ") || strings.Contains(err.Error(), "title") {
+			t.Errorf("%s: got the error %v, want one about line 500 alone", row, err)
+		}
+	}
+}
+
+// In a pipe, the row that shows the first to be broken may come much later.
+func TestFirstRowOfCSVWithAnExtraFieldWaitsForTheSecond(t *testing.T) {
+	t.Parallel()
+	in := io.MultiReader(strings.NewReader("id,name,note\n1,Roth, Ben,\n"), strings.NewReader("2,anna,\n"))
+
+	r, err := NewReader(in, Options{Format: CSV, MaxBytes: defaultLimit}).Next()
+	if want := "line 3 has 3 fields, but line 2 has 4"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %s, %v; want an error with %q", r.Value, err, want)
 	}
 }
 
@@ -72,22 +123,38 @@ func TestBadCSVNamesItsCause(t *testing.T) {
 		before      int
 	}{
 		{Options{}, "Orders\nid,name\n1,anna\n", "if line 1 is a title", 0},
-		{Options{}, "\nOrders\nof May\n\nid;name\n1;anna\n", "if line 2 is a title", 0},
-		{Options{}, "Orders;;\nof May;;\n;;\nid;name;note\n", "if line 1 is a title", 0},
+		{Options{}, "\nOrders\n\nof May\nid;name\n1;anna\n", "if line 2 is a title", 0},
+		{Options{}, "Orders;;\n;of May;\n;;\nid;name;note\n", "if line 1 is a title", 0},
+		{Options{}, strings.Repeat("Orders\n", 21) + "\nid;name\n", "line 23 has ';'", 20},
+		{Options{}, "name\nanna\nRoth, Ben\nLee, Kim\n", "line 3 has ','", 0},
+		{Options{}, "id,name\n1,anna\n\nid;name\n2;ben\n", "line 4 has 1 field", 0},
+		{Options{}, "01.03.2027;-12,50\n", "--csv-columns", 0},
+		{Options{CSVColumns: []string{"a", "b"}}, "1,2,3\n", "line 1 has 3 fields, but --csv-columns has 2", 0},
+		{Options{CSVColumns: []string{"a", "b"}}, "1,2\r3,4\r5,\"x\ny\"\r", "CR alone", 0},
+		{Options{}, "id;debit;credit\n1;5;0\nid; credit;debit\n2;7;0\n", "line 3 has the names of the columns in another order", 1},
+		{Options{}, "id,name\n1,anna\n2,Roth,\n", "line 3 has 3 fields", 0},
+		{Options{}, "id,name\n1,anna,\n2,Roth, Ben\n", "line 3 has a value in column 3", 0},
+		{Options{}, "id,name,\n1,anna\n2,Roth, Ben\n", "line 3 has 3 fields", 0},
 		{Options{}, "Orders, May\n\"id\";\"name\"\n", "if line 1 is a title", 0},
 		{Options{}, "Report,Orders\nMonth,May\nid,name,note\n", "if line 1 is a title", 0},
 		{Options{RecordKeyAt: new("/name")}, "Orders\nid,name\n", "if line 1 is a title", 0},
 		{Options{}, "id,name, name\n", `repeats the name "name", in columns 2 and 3`, 0},
 		{Options{}, "id;price, net\n1;2\n", "has both ',' and ';', so choose its separator with --csv-separator", 0},
 		{Options{}, "a|b\n1|2\n", "--csv-separator '|'", 0},
-		{Options{}, ",a\n0,1\n", "line 2 has a value in column 1, which has no name", 0},
+		{Options{}, ",_row\n0,1\n", "line 2 has a value in column 1, which has no name", 0},
+		{Options{}, "a,,b\n0,1,2\n", "line 2 has a value in column 2, which has no name", 0},
 		{Options{}, manyRows + "\"x\ny\",2\n3\n", "line 34 has 1 field, but the header in line 1 has 2", 31},
 		{Options{}, manyRows + "1,2,3\n", "line 32 has 3 fields", 30},
 		{Options{}, "a,b\n1,2\n3,Malm\xf6\n", "line 3 is not UTF-8", 1},
-		{Options{}, "a,b\n1,2\n3,5\" disk\n", "line 3 is not valid CSV", 1},
+		{Options{}, "a,b\n1,2\n5\",\"C\" Street\n4,\"x\"\n", "line 3 is not valid CSV", 1},
+		{Options{}, "a,b\n1,2\n3,\"open\n4,\"x\"\n", "line 3 is not valid CSV", 1},
+		{Options{}, "a,b\n1,2\n3, \"x\"\n", "a space before its first quote", 1},
+		{Options{}, "a,b\n1,2\n5\",\"open\n4,5\n", "line 3 opens a quote that is never closed", 1},
 		{Options{}, "a,b\n1,2\n3,\"open\n4,5\n", "line 3 opens a quote that is never closed", 1},
 		{Options{}, "\"a,b\n1,2\n", "line 1 opens a quote that is never closed", 0},
 		{Options{}, "a,b\r1,\"x\ny\"\r", "CR alone", 0},
+		{Options{}, "a,b\r1,\"x\ny\"\r2,z", "CR alone", 0},
+		{Options{}, "\"a\";\"b\"\r1,5;\"x\ny\"\r2;z", "CR alone", 0},
 		{Options{MaxBytes: 50}, "a,b\n1,\"" + manyRows, "line 2 begins a row of more than 50 bytes", 0},
 		{Options{Grows: true}, "a,b\n1,2\n3,4", "line 3 has no line feed", 1},
 		{Options{RecordKeyAt: new("/customer")}, "id,a/b\n1,anna\n", "no column for --key-from /customer, but has /id, /a~1b", 0},
@@ -119,7 +186,7 @@ func TestRowOfCSVIsReturnedAtOnce(t *testing.T) {
 
 // Any input gives objects of strings or an error, and any text survives as a field.
 func FuzzCSV(f *testing.F) {
-	for _, seed := range []string{"a;b\n1;\"x\n\"\"\"\n", "sep=,\n,a\n,\n", "\"", "a\tb,c"} {
+	for _, seed := range []string{"a;b\n1;\"x\n\"\"\"\n", "sep=,\n,a\n,\n", "\"", "a\tb,c", "T\n\n,a\n5\",\"\n\"\n"} {
 		f.Add(seed)
 	}
 
@@ -129,6 +196,9 @@ func FuzzCSV(f *testing.F) {
 		for _, value := range values {
 			if err := json.Unmarshal([]byte(value), &row); err != nil {
 				t.Fatalf("%q gives %s: %v", text, value, err)
+			}
+			if !isJSON([]byte(value)) { // the reader relies on this without checking
+				t.Fatalf("%q gives %s, which cannot be stored as JSON", text, value)
 			}
 		}
 

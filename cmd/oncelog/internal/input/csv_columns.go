@@ -1,0 +1,122 @@
+package input
+
+import (
+	"encoding/csv"
+	"encoding/json/jsontext"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// rowLabelField is the field for a first column without a name, in which pandas and R write each row's number or label.
+const rowLabelField = "_row"
+
+// csvColumns are the columns of a CSV file. Spreadsheets add empty columns, so one needs no name as long as it has no
+// values.
+type csvColumns struct {
+	names       []string // as in the header, with "" for a column without a name
+	fieldNames  []string // the same, except for [rowLabelField]
+	indexByName map[string]int
+
+	prefixes    [][]byte // for each field, its name in quotes and a colon
+	prefixBytes int      // their total size
+}
+
+// newCSVColumns fails if a name occurs twice. The names must be UTF-8. The error has no subject.
+func newCSVColumns(names []string) (*csvColumns, error) {
+	c := &csvColumns{indexByName: map[string]int{}}
+	for i, name := range names {
+		name = strings.TrimSpace(name)
+		if first, isRepeated := c.indexByName[name]; isRepeated {
+			return nil, fmt.Errorf("repeats the name %.100q, in columns %d and %d", name, first+1, i+1)
+		}
+
+		c.names = append(c.names, name)
+		if name != "" {
+			c.indexByName[name] = i
+		}
+	}
+
+	c.fieldNames = slices.Clone(c.names)
+	if c.names[0] == "" && !slices.Contains(c.names, rowLabelField) {
+		c.fieldNames[0] = rowLabelField
+	}
+
+	for _, name := range c.fieldNames {
+		quoted, _ := jsontext.AppendQuote(nil, name) // fails only for invalid UTF-8
+		c.prefixes = append(c.prefixes, append(quoted, ':'))
+		c.prefixBytes += len(quoted) + len(":")
+	}
+	return c, nil
+}
+
+// ParseCSVColumns parses a list for [Options.CSVColumns], which is written like a header with commas. The error has no
+// subject, because the caller prefixes it with the name of the flag.
+func ParseCSVColumns(list string) ([]string, error) {
+	parser := csv.NewReader(strings.NewReader(list))
+	parser.TrimLeadingSpace = true
+	rows, err := parser.ReadAll()
+	if err != nil || len(rows) != 1 || isEmptyRow(rows[0]) || !utf8.ValidString(list) {
+		return nil, errors.New("must be names with commas between them, such as id,name")
+	}
+
+	_, err = newCSVColumns(rows[0])
+	return rows[0], err
+}
+
+func (c *csvColumns) countNames() int { return len(c.indexByName) }
+
+// areAllNamedIn reports whether the values of a row are the names of the columns, in any order.
+func (c *csvColumns) areAllNamedIn(fields []string) bool {
+	var indexes []int
+	for _, field := range fields {
+		name := strings.TrimSpace(field)
+		if i, isName := c.indexByName[name]; isName {
+			indexes = append(indexes, i)
+		} else if name != "" {
+			return false
+		}
+	}
+
+	slices.Sort(indexes)
+	return len(indexes) == c.countNames() && len(slices.Compact(indexes)) == c.countNames()
+}
+
+// areInOrderIn reports whether a row has each name in its own column.
+func (c *csvColumns) areInOrderIn(fields []string) bool {
+	for name, i := range c.indexByName {
+		if i >= len(fields) || strings.TrimSpace(fields[i]) != name {
+			return false
+		}
+	}
+	return true
+}
+
+// indexOfUnnamedValue returns the index of a value for which there is no field, or -1.
+func (c *csvColumns) indexOfUnnamedValue(fields []string) int {
+	for i, field := range fields {
+		if isUnnamed := i >= len(c.fieldNames) || c.fieldNames[i] == ""; isUnnamed && hasValue(field) {
+			return i
+		}
+	}
+	return -1
+}
+
+// toJSON encodes a row that fits the columns, and whose text had rowBytes. --name and each:digest compare these bytes
+// with those of earlier runs, so the encoding must never change.
+func (c *csvColumns) toJSON(fields []string, rowBytes int) []byte {
+	object := make([]byte, 0, len("{}")+c.prefixBytes+rowBytes+len(`""`)*len(fields))
+	separator := byte('{')
+	for i, field := range fields[:min(len(fields), len(c.names))] {
+		if c.names[i] == "" && !hasValue(field) {
+			continue
+		}
+
+		object = append(append(object, separator), c.prefixes[i]...)
+		object, _ = jsontext.AppendQuote(object, field) // fails only for invalid UTF-8, which csvLines refuses
+		separator = ','
+	}
+	return append(object, '}')
+}
