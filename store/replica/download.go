@@ -85,35 +85,44 @@ func (d *resumableDownload) Read(p []byte) (n int, err error) {
 		return 0, io.EOF
 	}
 
-	ended := false
-	d.failure = d.client.retry(d.ctx, func(ctx context.Context) error {
-		if d.content == nil {
-			if err := d.startRequest(ctx); err != nil {
-				return err
-			}
-		}
-
-		d.timer.Restart()
-		n, err = d.content.Read(p)
-		d.timer.Stop()
-		d.offset += int64(n)
-		ended = err == io.EOF
-		if err == nil || ended {
-			return nil
-		}
-
-		d.close()
-		broken := d.client.recordRequestOutcome(ctx, "get", err)
-		if n == 0 {
-			return broken
-		}
-		return nil
+	isAtEnd := false
+	d.failure = d.client.retry(d.ctx, func(ctx context.Context) (err error) {
+		n, isAtEnd, err = d.tryRead(ctx, p)
+		return err
 	})
 
-	if ended {
+	if isAtEnd {
 		return n, io.EOF
 	}
 	return n, d.failure
+}
+
+// tryRead makes one attempt to read into p, and first starts a request if none is open. It fails only if it has read
+// nothing, because a retry would overwrite p.
+func (d *resumableDownload) tryRead(ctx context.Context, p []byte) (n int, isAtEnd bool, err error) {
+	if d.content == nil {
+		if err := d.startRequest(ctx); err != nil {
+			return 0, false, err
+		}
+	}
+
+	d.timer.Restart()
+	n, err = d.content.Read(p)
+	d.timer.Stop()
+	d.offset += int64(n)
+
+	isAtEnd = err == io.EOF
+	if err == nil || isAtEnd {
+		return n, isAtEnd, nil
+	}
+
+	// The response has broken off. The next attempt, or the next call of Read, requests the rest.
+	d.close()
+	err = d.client.recordRequestOutcome(ctx, "get", err)
+	if n > 0 {
+		return n, false, nil
+	}
+	return 0, false, err
 }
 
 func (d *resumableDownload) close() {
