@@ -272,3 +272,63 @@ func TestMadeUpKeyIncludesTheCaller(t *testing.T) {
 		expectEqual(t, 2, len(stored.Records))
 	}
 }
+
+func TestRefusedLinesAreNoDuplicateBatch(t *testing.T) {
+	t.Parallel()
+	onEachEngine(t, func(e *env) {
+		duplicatesAfter := func(query string, price int) float64 {
+			e.postLines(query, pricedLine(1, price))
+			return metricValues(t, e)["oncelog_batches_duplicate_total"]
+		}
+
+		expectEqual(e.t, 0, duplicatesAfter("", 1))
+		expectEqual(e.t, 1, duplicatesAfter("", 1))
+		expectEqual(e.t, 1, duplicatesAfter("", 2))
+		expectEqual(e.t, 2, duplicatesAfter("&unchecked=true", 2))
+	})
+}
+
+func TestUncheckedIsAdvisedOnlyWhereItExists(t *testing.T) {
+	t.Parallel()
+	for path, body := range bodiesByKeyedRoute {
+		e := newEnv(t).unchecked()
+		e.createTopic("t")
+		e.doJSON("POST", "/topics/t/records", "17", "Idempotency-Key: a").wantStatus(200)
+
+		p := decodeBody[openapi.Problem](e.doJSON("POST", path, body, "Idempotency-Key: a").wantStatus(422))
+
+		expectEqual(t, path == "/topics/t/records", strings.Contains(p.Detail, "unchecked=true"))
+	}
+}
+
+// It is expensive to compare JSON with a stored value that is formatted differently, so 200 padded lines are more than
+// one request may compare.
+func TestLinesBeyondTheReadLimitAreNamed(t *testing.T) {
+	t.Parallel()
+	const lines, query = 200, "&missingKey=store"
+	e := newEnv(t).unchecked()
+	e.createTopic("t")
+	for id := range lines {
+		e.postLines("", strings.Replace(pricedLine(id, 1), ",", ","+strings.Repeat(" ", 100_000), 1)).wantStatus(200)
+	}
+	e.do("DELETE", "/topics/t/partitions/0/records?before=1", "").wantStatus(200)
+
+	// The line without an id is stored last, so in the second request it is beyond the limit too.
+	body := "\n" + pricedLines(0, lines-1) + pricedLine(lines-1, 2) + "no id\n"
+	e.postLines(query, body).wantStatus(200)
+	got := decodeBody[openapi.AppendRecordResponse](e.postLines(query, body).wantStatus(200))
+
+	if got.ResendToCompare == nil {
+		t.Fatalf("no line is named, and %d are uncompared", got.Uncompared)
+	}
+	named := *got.ResendToCompare
+	const deletedOrWithoutID = 2
+	expectEqual(t, int64(len(named)+deletedOrWithoutID), got.Uncompared)
+	expectEqual(t, []int64{lines - int64(len(named)) + 1, lines}, []int64{named[0], named[len(named)-1]})
+
+	var again strings.Builder
+	for _, position := range named {
+		again.WriteString(strings.SplitAfter(body, "\n")[position])
+	}
+	e.postLines(query, again.String()).wantRefusedLines(t, fmt.Sprint("/records/", len(named)-1))
+}

@@ -2,14 +2,18 @@ package repeat
 
 import (
 	"hash/maphash"
+	"runtime/debug"
 
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/batch"
 )
 
 const (
-	fingerprintsPerPage = 1024
-	maxFingerprintPages = 2048 // 16 MiB, for two million records
+	fingerprintsPerPage  = 1024
+	fingerprintPageBytes = 8 * fingerprintsPerPage
+
+	minFingerprintBytes = 16 << 20  // for two million records
+	maxFingerprintBytes = 256 << 20 // for 33 million
 )
 
 // A fingerprintCache remembers hashes of stored records. Without it, every request of a reordered import would read
@@ -20,6 +24,7 @@ const (
 type fingerprintCache struct {
 	keySeed, valueSeed maphash.Seed
 	pages              map[pageID]*[fingerprintsPerPage]uint64 // 0 means unknown
+	maxPages           int
 }
 
 type pageID struct {
@@ -27,8 +32,17 @@ type pageID struct {
 	number int64
 }
 
+// newFingerprintCache returns an empty cache that may grow to a thirty-second of the process's memory limit.
 func newFingerprintCache() fingerprintCache {
-	return fingerprintCache{maphash.MakeSeed(), maphash.MakeSeed(), map[pageID]*[fingerprintsPerPage]uint64{}}
+	memoryLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
+	maxBytes := min(max(memoryLimit/32, minFingerprintBytes), maxFingerprintBytes)
+
+	return fingerprintCache{
+		keySeed:   maphash.MakeSeed(),
+		valueSeed: maphash.MakeSeed(),
+		pages:     map[pageID]*[fingerprintsPerPage]uint64{},
+		maxPages:  int(maxBytes / fingerprintPageBytes),
+	}
 }
 
 // of hashes the record key and the value. It tells nil from empty, and never returns 0.
@@ -77,7 +91,7 @@ func (c *fingerprintCache) page(id pageID) *[fingerprintsPerPage]uint64 {
 		return page
 	}
 
-	if len(c.pages) < maxFingerprintPages {
+	if len(c.pages) < c.maxPages {
 		page = new([fingerprintsPerPage]uint64)
 	} else {
 		for old, reused := range c.pages {

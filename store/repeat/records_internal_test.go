@@ -16,9 +16,10 @@ import (
 // importRig imports numbered records into the topic t, and counts the reads of their comparisons.
 type importRig struct {
 	store.Engine
-	t        *testing.T
-	comparer *RecordComparer
-	reads    int
+	t          *testing.T
+	comparer   *RecordComparer
+	reads      int
+	overBudget []int // the ids that the last request had no budget for
 }
 
 func newImportRig(t *testing.T) *importRig {
@@ -56,12 +57,18 @@ func (r *importRig) send(version int, ids ...int) (refused []int, uncompared int
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	conflicts, err := r.comparer.Compare(r.t.Context(), r, []store.Unit{u}, acks)
+	compared, err := r.comparer.Compare(r.t.Context(), r, []store.Unit{u}, acks)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 
-	for _, c := range conflicts {
+	r.overBudget = nil
+	for _, ref := range compared.OverBudget {
+		r.overBudget = append(r.overBudget, ids[ref.Index])
+	}
+	slices.Sort(r.overBudget)
+
+	for _, c := range compared.Conflicts {
 		refused = append(refused, ids[c.Index])
 	}
 	slices.Sort(refused)
@@ -136,20 +143,25 @@ func TestRecordsBeyondTheReadBudgetAreUncompared(t *testing.T) {
 	if !slices.Equal(refused, []int{0, 1000}) || uncompared != 2 {
 		t.Errorf("%v are refused, and %d are not compared; want 0 and 1000, and 2", refused, uncompared)
 	}
+	if !slices.Equal(r.overBudget, []int{2000, 3000}) {
+		t.Errorf("%v are over the budget, want 2000 and 3000", r.overBudget)
+	}
 }
 
 func TestFingerprintCacheStopsGrowing(t *testing.T) {
 	cache, record := newFingerprintCache(), batch.Record{Value: []byte("v")}
-	for number := range int64(maxFingerprintPages) {
+	const maxPages = 8
+	cache.maxPages = maxPages
+	for number := range int64(maxPages) {
 		cache.page(pageID{number: number})[0] = cache.of(&record)
 	}
 
-	cache.page(pageID{number: maxFingerprintPages})
+	cache.page(pageID{number: maxPages})
 
-	if len(cache.pages) != maxFingerprintPages {
-		t.Errorf("the cache has %d pages, want %d", len(cache.pages), maxFingerprintPages)
+	if len(cache.pages) != maxPages {
+		t.Errorf("the cache has %d pages, want %d", len(cache.pages), maxPages)
 	}
-	if cache.matches(logID{}, maxFingerprintPages*fingerprintsPerPage, &record) {
+	if cache.matches(logID{}, maxPages*fingerprintsPerPage, &record) {
 		t.Error("a reused page has kept its fingerprints")
 	}
 }

@@ -38,3 +38,11 @@ func (n RecordNames) Describe(i int) (pointer, name string) {
 	}
 	return "", "record 1"
 }
+
+// Position returns the number at the end of the i-th record's JSON pointer: that of its line or element, from 0.
+func (n RecordNames) Position(i int) int64 {
+	if i < len(n.lines) {
+		return int64(n.lines[i])
+	}
+	return int64(i)
+}
