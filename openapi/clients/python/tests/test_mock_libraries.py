@@ -26,8 +26,11 @@ from mocket import Mocketizer
 from mocket.mocks.mockhttp import Entry
 
 with Mocketizer():
-    Entry.single_register("DELETE", f"{url}/topics/{topic}", status=204, match_querystring=False)
-    Client(url, give_up_after=0).delete_topic(topic)
+    kept_alive = {"Connection": "keep-alive"}
+    Entry.single_register("DELETE", f"{url}/topics/{topic}", status=204, headers=kept_alive, match_querystring=False)
+    log = Client(url, give_up_after=0)
+    log.delete_topic(topic)
+    log.delete_topic(topic)
 """
 
 SUBINTERPRETER = """

@@ -17,6 +17,8 @@ from urllib3.util.ssl_match_hostname import CertificateError
 from .errors import is_from_signal_handler
 from .messages import NoResponse
 
+_SMALL_WRITE = 16 << 10  # bytes; even a slow link takes this many within one timeout
+
 
 @cache
 def adapt_pool(base: Any) -> Any:
@@ -52,12 +54,17 @@ def _adapt_connection(base: Any) -> Any:
 
 
 def _send_without_total_timeout(connection: Any, data: bytes) -> None:
-    """Applies the timeout to each write, and not to all of them together, so that an upload may be slow."""
+    """Applies the timeout to each part of a large body, and not to all together, so that an upload may be slow."""
     if connection.sock is None:
         connection.connect()
 
-    unsent: bytes | memoryview = data  # a mocked socket recognizes a request only as bytes, and takes it all at once
+    # A mocked socket expects what http.client does: bytes, and `sendall` for the head of each request.
     with suppress(ssl.SSLEOFError):  # the server may have refused the request early, and has then said why
+        if len(data) <= _SMALL_WRITE:
+            connection.sock.sendall(data)
+            return
+
+        unsent: bytes | memoryview = data
         while unsent:
             sent = connection.sock.send(unsent)
             unsent = memoryview(unsent)[sent:]
