@@ -126,7 +126,7 @@ class SnapshotTest(Case):
         """Sends each value from the state that the client has now, as copies of a snapshot would."""
         topic = self.topic()
         log.send(topic, "start").result(), log._producer._sender.drain()
-        queue, batches = log._producer._router._queues[topic][0], log._producer._batch_sender
+        queue, batches = log._producer._router.queues[topic][0], log._producer._batch_sender
         identity, place, clocks = queue.producer_id, queue.position, dict(vars(queue.producer_id))
         for value in values:
             queue.producer_id, batches._producer_id, queue.position = identity, identity, place
@@ -147,7 +147,7 @@ class SnapshotTest(Case):
     def test_copy_that_one_partition_reveals_counts_for_all(self):
         topic, log = self.topic(partitions=2), self.log
         log.send(topic, "start", partition=0), log.send(topic, "start", partition=1), log._producer._sender.drain()
-        queues = log._producer._router._queues[topic].values()
+        queues = log._producer._router.queues[topic].values()
         places = [queue.position for queue in queues]
         log.send(topic, "other", partition=0), log.send(topic, "visit", partition=1), log._producer._sender.drain()
         for queue, place in zip(queues, places, strict=True):  # from here on, the client is a copy

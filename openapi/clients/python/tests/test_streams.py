@@ -17,7 +17,7 @@ class StreamTest(Case):
 
     def assertForgotten(self, log):
         producer = log._producer
-        self.assertEqual((producer._router._queues, producer._buffer._pending, log._topics._known), ({}, {}, {}))
+        self.assertEqual((producer._router.queues, producer._buffer._pending, log._topics._known), ({}, {}, {}))
 
     def test_close_flushes_and_forgets(self):
         topic = "chat." + self.name
