@@ -130,6 +130,14 @@ class WriteTest(Case):
         with self.assertCode("malformed-request"):
             self.log.append(topic, 1, idempotency_key="")
 
+    def test_append_each_asks_to_keep_its_keys_as_long_as_the_records(self):
+        topic, requests = self.topic(), []
+        log = self.client(self.server.url, intercept=before(requests.append))
+
+        log.append_each(topic, [{"id": 1}], idempotency_key_from="/id")
+
+        self.assertEqual([request.headers["Prefer"] for request in requests], ["keys=as-records"])
+
     def test_idempotency_key_in_each_value(self):
         topic, values = self.topic(partitions=2), [{"id": n, "name": "müller"} for n in range(4)]
         self.assertEqual(self.log.append_each(topic, values[:2], idempotency_key_from="/id", partition=1).count, 2)

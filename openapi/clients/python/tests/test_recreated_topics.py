@@ -72,19 +72,18 @@ class RecreatedTopicTest(StoppedClockCase):
         super().setUp()
         self.gateway = Gateway()
 
-    def test_writes_use_the_lower_count_after_one_refusal(self):
+    def test_writes_to_a_gateway_use_the_lower_count_after_one_refusal(self):
         for write in send, transact:
-            for kind, options in ("server", {}), ("gateway", {"intercept": Gateway()}):
-                with self.subTest(write=write.__name__, kind=kind):
-                    topic, log = self.topic(write.__name__ + kind, 3), self.client(self.server.url, **options)
-                    write(log, topic, KEY_OF_LAST_PARTITION)
+            with self.subTest(write.__name__):
+                topic, log = self.topic(write.__name__, 3), self.client(self.server.url, intercept=Gateway())
+                write(log, topic, KEY_OF_LAST_PARTITION)
 
-                    self.log.delete_topic(topic)
-                    self.log.create_topic(topic, 2)
-                    with self.assertCode("unknown-partition"):
-                        write(log, topic, KEY_OF_LAST_PARTITION)
+                self.log.delete_topic(topic)
+                self.log.create_topic(topic, 2)
+                with self.assertCode("unknown-partition"):
                     write(log, topic, KEY_OF_LAST_PARTITION)
-                    self.assert_spread_over(2, log, topic)
+                write(log, topic, KEY_OF_LAST_PARTITION)
+                self.assert_spread_over(2, log, topic)
 
     def test_append_uses_a_new_count_at_once(self):
         topic = self.topic(partitions=3)
@@ -254,7 +253,6 @@ class ShrunkTopicTest(StoppedClockCase, RollbackCase):
 
         for topic, write in writes.items():
             with self.subTest(write.__name__):
-                with self.assertCode("unknown-partition"):
-                    write(log, topic, KEY_OF_LAST_PARTITION)
+                write(log, topic, KEY_OF_LAST_PARTITION)
                 got = [write(log, topic, key).partition for key in KEYS]
                 self.assertEqual(got, [partition_of(key, 2) for key in KEYS])
