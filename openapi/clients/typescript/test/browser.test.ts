@@ -55,7 +55,7 @@ async function startSite(t: TestContext) {
   return { origin, run, next: async () => (await reports.next()).value?.[0] };
 }
 
-/** Returns a proxy with its own list of the headers that pages may send. Servers before 0.11 have such a list too. */
+/** Returns a proxy with its own list of the headers that pages may send. */
 function corsProxy(url: string): http.Server {
   return http.createServer((request, response) => {
     const forwarded = http.request(url + request.url, { method: request.method, headers: request.headers }, (answer) => {

@@ -89,7 +89,7 @@ for (const [method, write] of Object.entries(writes)) {
   });
 }
 
-/** A fetch that makes the server look like one before 0.23. */
+/** A fetch that imitates a proxy which drops the header Auto-Create. */
 const withoutAutoCreateHeader: typeof fetch = async (url, init) => {
   const response = await fetch(url, init);
   const headers = [...response.headers].filter(([name]) => name !== "auto-create");
@@ -98,8 +98,8 @@ const withoutAutoCreateHeader: typeof fetch = async (url, init) => {
 
 // The server would create the topic with one partition, but not within ten minutes of its deletion.
 for (const [method, write] of Object.entries(writes)) {
-  for (const [kind, through] of Object.entries({ new: fetch, old: withoutAutoCreateHeader })) {
-    test(`${method} keeps a key's partition in a topic that returns to the ${kind} server`, async (t) => {
+  for (const [kind, through] of Object.entries({ direct: fetch, proxied: withoutAutoCreateHeader })) {
+    test(`${method} keeps a key's partition in a topic that returns, over a ${kind} connection`, async (t) => {
       const [clock, name] = [stopClock(t), await autoCreating.topic(`${method}-${kind}`, [], { partitions: 3 })];
       const log = new Client(autoCreating.server.url, { ...quiet, fetch: through });
       const key = String((await sendKeys(log, name)).indexOf(2));
