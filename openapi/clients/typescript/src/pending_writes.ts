@@ -1,10 +1,12 @@
-// Lets a worker wait for its client's writes before it commits. A handler may have started one without awaiting it, and a crash
-// after the commit would lose that write.
+// Tracks a client's writes, so that `flush`, `close` and workers can wait for them. A worker waits before it commits, because a
+// handler may have started a write without awaiting it, and a crash after the commit would lose that write.
 //
 // JavaScript has no portable way to tell which writes a handler has started, or whether the program handles a promise's rejection.
 // So the worker waits for all writes of its client, and leaves their errors to the program. An error that the program does not
 // handle is an unhandled rejection, which by default ends the process before the commit.
 import type { SendBuffer } from "./producer/buffer.js";
+import { handlePendingEvents, waitForMicrotasks } from "./producer/gather.js";
+import { isEdgeFunction } from "./runtime/edge.js";
 import { pause } from "./server.js";
 
 export class PendingWrites {
@@ -12,11 +14,34 @@ export class PendingWrites {
   /** One promise for each append or transaction in flight. It resolves when that has ended in any way. */
   readonly #requests = new Set<Promise<void>>();
   #failedRequests = 0;
+  /** The value of `#failedRequests` at the end of the last `waitForRequests`. */
+  #flushedFailures = 0;
+  /** How many transactions are not pending yet, because the end of their function has not been noticed. */
+  #filling = 0;
   /** How many failed writes the runtime has had the time to report as unhandled. */
   #reportedFailures = 0;
 
   constructor(buffer: SendBuffer) {
     this.#buffer = buffer;
+  }
+
+  /**
+   * Calls a transaction's function with `fill`, and then runs `write` as `track` does. The transaction is pending only from then on,
+   * because its function may itself be waiting for a worker or a flush.
+   */
+  async trackTransaction<Filled, T>(fill: () => Promise<Filled>, write: (filled: Filled) => Promise<T>): Promise<T> {
+    let filled: Filled;
+    this.#filling++;
+    try {
+      filled = await fill();
+    } catch (error) {
+      this.#failedRequests++;
+      throw error;
+    } finally {
+      this.#filling--;
+    }
+
+    return this.track(() => write(filled));
   }
 
   /** Runs an append or a transaction, and counts it as pending meanwhile. */
@@ -30,7 +55,7 @@ export class PendingWrites {
     try {
       return await write();
     } catch (error) {
-      this.noteFailure();
+      this.#failedRequests++;
       throw error;
     } finally {
       this.#requests.delete(ended);
@@ -38,9 +63,20 @@ export class PendingWrites {
     }
   }
 
-  /** Notes that an append or a transaction has failed, so that no commit overtakes its unhandled rejection. */
-  noteFailure(): void {
-    this.#failedRequests++;
+  /**
+   * Waits until the appends and transactions that have begun so far have ended, and the runtime has reported their unhandled
+   * rejections. It needs no timer, so it also works with a test's fake timers.
+   */
+  async waitForRequests(): Promise<void> {
+    if (isEdgeFunction()) return; // there, the write of an earlier invocation may never end
+
+    if (this.#filling > 0) await waitForMicrotasks(); // for the transactions whose function has already returned
+    await Promise.all(this.#requests);
+
+    const failures = this.#failedRequests;
+    if (failures === this.#flushedFailures) return;
+    await handlePendingEvents();
+    this.#flushedFailures = failures;
   }
 
   /** True if a commit must call `wait` first. */
