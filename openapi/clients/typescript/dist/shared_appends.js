@@ -26,14 +26,6 @@ const maxDiscoveryMs = 1_000;
 export const routeByKey = "partition=by-key";
 /** Tells whether the client has chosen a record's partition by a hash, and not the program. */
 export const isRoutedByKey = (record) => record.partition === undefined;
-/**
- * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
- * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
- */
-function isShareableKey(key) {
-    const mayChangeInHeader = "Bun" in globalThis && key.some((byte) => byte >= 0x80);
-    return key.length > 0 && !mayChangeInHeader;
-}
 export class SharedAppends {
     #server;
     #route;
@@ -52,7 +44,8 @@ export class SharedAppends {
     }
     /** Returns undefined if the append cannot share. */
     join(append) {
-        const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+        // An empty key or a negative partition would get the whole request refused.
+        const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
         if (!this.#runtimeCanShare || !isFit || this.#isRuledOut())
             return undefined;
         const started = new Promise((resolve) => {

@@ -7,7 +7,6 @@
 // In a request's options, `member` names a JSON field that a valid response must have.
 import { eachAckOf } from "./each_ack.js";
 import { invalid } from "./errors.js";
-import { headerValue } from "./headers.js";
 import { randomName, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { encode, fromByteString, partitionOf, route } from "./record.js";
@@ -37,6 +36,8 @@ export async function collect(fill, subject, context) {
         open = false;
     }
 }
+/** With this preference, idempotency keys last as long as their records, so that an import can be repeated weeks later. */
+const keepKeysAsRecords = "keys=as-records";
 /** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 export class Writer {
     #server;
@@ -79,7 +80,7 @@ export class Writer {
                 isLimited: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
-                idempotencyKey: headerValue(key),
+                idempotencyKey: key,
                 prefer: isRoutedByKey(record) ? routeByKey : undefined,
                 mayBeStored: turn?.mayBeStored,
             };
@@ -108,7 +109,7 @@ export class Writer {
         if (options.unchecked)
             query.set("unchecked", "true");
         const body = `[${[...values].map(stringify).join()}]`;
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${path("topics", topic, "records")}?${query}`;
@@ -142,7 +143,7 @@ export class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: headerValue(key), signal };
+        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
         const sent = [...batches.values()];
         const pending = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await pending.catch((error) => {

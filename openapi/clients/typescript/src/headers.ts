@@ -1,6 +1,8 @@
 // Makes every runtime send the same bytes for a header that is not ASCII.
 import { byteString } from "./record.js";
 
+const isASCII = (bytes: Uint8Array): boolean => bytes.every((byte) => byte < 0x80);
+
 function isValidInHeader(value: string): boolean {
   try {
     return new Headers({ probe: value }).has("probe");
@@ -22,8 +24,16 @@ const sendsHeadersAsUTF8 = (): boolean => isValidInHeader("\u0100") && !isValidI
  * another key, and the server would store a retry from another runtime again.
  */
 export function headerValue(utf8: Uint8Array): string {
-  const isASCII = utf8.every((byte) => byte < 0x80);
-  if (isASCII || !sendsHeadersAsUTF8()) return byteString(utf8);
+  if (isASCII(utf8) || !sendsHeadersAsUTF8()) return byteString(utf8);
 
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8);
+}
+
+/**
+ * Returns the preference that repeats an idempotency key in percent-encoding, or undefined if the key is ASCII. The server prefers
+ * this copy, because Safari and some versions of Bun change a header that is not ASCII.
+ */
+export function keyPreference(utf8: Uint8Array): string | undefined {
+  if (isASCII(utf8)) return undefined;
+  return `key=${Array.from(utf8, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}`;
 }

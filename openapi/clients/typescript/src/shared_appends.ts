@@ -62,15 +62,6 @@ interface Group {
   leave(): void;
 }
 
-/**
- * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
- * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
- */
-function isShareableKey(key: Uint8Array): boolean {
-  const mayChangeInHeader = "Bun" in globalThis && key.some((byte) => byte >= 0x80);
-  return key.length > 0 && !mayChangeInHeader;
-}
-
 export class SharedAppends {
   readonly #server: Server;
   readonly #route: AppendsRoute;
@@ -91,7 +82,8 @@ export class SharedAppends {
 
   /** Returns undefined if the append cannot share. */
   join(append: KeyedAppend): Promise<Turn> | undefined {
-    const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+    // An empty key or a negative partition would get the whole request refused.
+    const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
     if (!this.#runtimeCanShare || !isFit || this.#isRuledOut()) return undefined;
 
     const started = new Promise<Turn | Group>((resolve) => {

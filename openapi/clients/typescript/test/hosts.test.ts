@@ -112,6 +112,11 @@ const fetchWithUTF8 = `const real = fetch;
   };`;
 const runtimes = {
   "Cloudflare Workers": headersThatRefuse("/[\\r\\n]/") + fetchWithUTF8,
+  "a runtime that encodes a header twice, as some versions of Bun do,": `{
+    const real = fetch;
+    const encodeAgain = ([name, value]) => [name, Buffer.from(value).toString("latin1")];
+    globalThis.fetch = (to, init) => real(to, { ...init, headers: Object.entries(init.headers).map(encodeAgain) });
+  }`,
   "a runtime whose Headers check nothing": headersThatRefuse("/(?!)/"),
 };
 

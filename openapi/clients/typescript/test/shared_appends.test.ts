@@ -73,16 +73,6 @@ test("keys mean the same on both routes", async (t) => {
   }
 });
 
-test("in Bun, whose headers may change it, a key that is not ASCII goes alone", async (t) => {
-  const { line, append } = await sharingClient(t, "bun");
-  Object.assign(globalThis, { Bun: {} });
-  t.after(() => Reflect.deleteProperty(globalThis, "Bun"));
-
-  await Promise.all(["a", "müller-17", "b"].map((key) => append(key)));
-
-  assert.deepEqual([line.shared, line.alone.length], [[["a", "b"]], 1]);
-});
-
 test("a burst takes few requests", async (t) => {
   const { line, append } = await sharingClient(t, "burst");
 

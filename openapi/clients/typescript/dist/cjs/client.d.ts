@@ -27,14 +27,15 @@ export declare class Client extends Admin {
      */
     send(topic: string, value: unknown, options?: SendOptions): Promise<Ack>;
     /**
-     * Waits until all records from `send` are on disk, and throws their first error since the last flush. It does not wait
-     * for appends or transactions, so await those yourself.
+     * Waits until all writes so far have ended, and throws the first error of `send` since the last flush. An append or a
+     * transaction reports its error only through its own promise.
+     *
+     * It does not wait for a transaction whose function is still running. In an edge function, it waits only for `send`.
      */
     flush(): Promise<void>;
     /**
      * Flushes, and makes `send` refuse further records. With `resume`, it throws if any record has failed, or if the
-     * input was shorter than in an earlier run. Other clients need not be closed. Appends and transactions are neither
-     * awaited nor refused.
+     * input was shorter than in an earlier run. Other clients need not be closed. Later appends and transactions are not refused.
      */
     close(): Promise<void>;
     /**

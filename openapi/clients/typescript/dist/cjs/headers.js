@@ -1,8 +1,10 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.headerValue = headerValue;
+exports.keyPreference = keyPreference;
 // Makes every runtime send the same bytes for a header that is not ASCII.
 const record_js_1 = require("./record.js");
+const isASCII = (bytes) => bytes.every((byte) => byte < 0x80);
 function isValidInHeader(value) {
     try {
         return new Headers({ probe: value }).has("probe");
@@ -23,8 +25,16 @@ const sendsHeadersAsUTF8 = () => isValidInHeader("\u0100") && !isValidInHeader("
  * another key, and the server would store a retry from another runtime again.
  */
 function headerValue(utf8) {
-    const isASCII = utf8.every((byte) => byte < 0x80);
-    if (isASCII || !sendsHeadersAsUTF8())
+    if (isASCII(utf8) || !sendsHeadersAsUTF8())
         return (0, record_js_1.byteString)(utf8);
     return new TextDecoder("utf-8", { ignoreBOM: true }).decode(utf8);
+}
+/**
+ * Returns the preference that repeats an idempotency key in percent-encoding, or undefined if the key is ASCII. The server prefers
+ * this copy, because Safari and some versions of Bun change a header that is not ASCII.
+ */
+function keyPreference(utf8) {
+    if (isASCII(utf8))
+        return undefined;
+    return `key=${Array.from(utf8, (byte) => `%${byte.toString(16).padStart(2, "0")}`).join("")}`;
 }

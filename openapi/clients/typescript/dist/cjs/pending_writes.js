@@ -1,16 +1,41 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.PendingWrites = void 0;
+const gather_js_1 = require("./producer/gather.js");
+const edge_js_1 = require("./runtime/edge.js");
 const server_js_1 = require("./server.js");
 class PendingWrites {
     #buffer;
     /** One promise for each append or transaction in flight. It resolves when that has ended in any way. */
     #requests = new Set();
     #failedRequests = 0;
+    /** The value of `#failedRequests` at the end of the last `waitForRequests`. */
+    #flushedFailures = 0;
+    /** How many transactions are not pending yet, because the end of their function has not been noticed. */
+    #filling = 0;
     /** How many failed writes the runtime has had the time to report as unhandled. */
     #reportedFailures = 0;
     constructor(buffer) {
         this.#buffer = buffer;
+    }
+    /**
+     * Calls a transaction's function with `fill`, and then runs `write` as `track` does. The transaction is pending only from then on,
+     * because its function may itself be waiting for a worker or a flush.
+     */
+    async trackTransaction(fill, write) {
+        let filled;
+        this.#filling++;
+        try {
+            filled = await fill();
+        }
+        catch (error) {
+            this.#failedRequests++;
+            throw error;
+        }
+        finally {
+            this.#filling--;
+        }
+        return this.track(() => write(filled));
     }
     /** Runs an append or a transaction, and counts it as pending meanwhile. */
     async track(write) {
@@ -23,7 +48,7 @@ class PendingWrites {
             return await write();
         }
         catch (error) {
-            this.noteFailure();
+            this.#failedRequests++;
             throw error;
         }
         finally {
@@ -31,9 +56,21 @@ class PendingWrites {
             end();
         }
     }
-    /** Notes that an append or a transaction has failed, so that no commit overtakes its unhandled rejection. */
-    noteFailure() {
-        this.#failedRequests++;
+    /**
+     * Waits until the appends and transactions that have begun so far have ended, and the runtime has reported their unhandled
+     * rejections. It needs no timer, so it also works with a test's fake timers.
+     */
+    async waitForRequests() {
+        if ((0, edge_js_1.isEdgeFunction)())
+            return; // there, the write of an earlier invocation may never end
+        if (this.#filling > 0)
+            await (0, gather_js_1.waitForMicrotasks)(); // for the transactions whose function has already returned
+        await Promise.all(this.#requests);
+        const failures = this.#failedRequests;
+        if (failures === this.#flushedFailures)
+            return;
+        await (0, gather_js_1.handlePendingEvents)();
+        this.#flushedFailures = failures;
     }
     /** True if a commit must call `wait` first. */
     get needsWait() {

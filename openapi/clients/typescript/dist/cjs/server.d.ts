@@ -44,15 +44,15 @@ export interface Request {
     isLimited?: boolean;
     /** A shared request may already have stored the record, so a failure has the outcome "unknown". */
     mayBeStored?: boolean | undefined;
-    /** The value of the header Prefer. */
+    /** Preferences for the header Prefer, separated by commas. */
     prefer?: string | undefined;
     /** One for each of the request's batches whose `baseSeq` is 0. */
     retryAges?: RetryAge[];
     /** Sent as the header Producer-Bookmark. */
     bookmark?: string | undefined;
     fence?: FenceHeader | undefined;
-    /** As `headerValue` returns it. */
-    idempotencyKey?: string;
+    /** As `sendableKey` returns it. */
+    idempotencyKey?: Uint8Array;
     signal?: AbortSignal | undefined;
     /** How much longer than usual the server may take to answer. */
     waitMs?: number;
@@ -86,7 +86,10 @@ export declare class Server {
     get offersAppends(): boolean;
     /** Tells whether that route takes idempotency keys, as the last acknowledgement of such a key has said. */
     get takesKeyedItems(): boolean | undefined;
-    /** A program's fetch, even a global one, or its token function may depend on who is calling. Each append then needs its own request. */
+    /**
+     * A program's fetch, even a global one, its interceptors or its token function may depend on who is calling. Each append then
+     * needs its own request.
+     */
     get dependsOnCaller(): boolean;
     /** Sends a request once. */
     attempt<T>(method: string, path: string, request: Request): Promise<Attempt<T>>;

@@ -4,6 +4,7 @@ exports.Server = exports.blamesARecord = exports.retryDelayMs = void 0;
 exports.path = path;
 exports.pause = pause;
 const errors_js_1 = require("./errors.js");
+const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
 const options_js_1 = require("./options.js");
 const abort_js_1 = require("./runtime/abort.js");
@@ -15,6 +16,7 @@ const deadline_js_1 = require("./transport/deadline.js");
 const dispatch_js_1 = require("./transport/dispatch.js");
 const exchange_js_1 = require("./transport/exchange.js");
 const http1_js_1 = require("./transport/http1.js");
+const plain_dispatcher_js_1 = require("./transport/plain_dispatcher.js");
 const retry_age_js_1 = require("./transport/retry_age.js");
 const token_js_1 = require("./transport/token.js");
 const uplink_js_1 = require("./transport/uplink.js");
@@ -98,9 +100,15 @@ class Server {
     get takesKeyedItems() {
         return this.#takesKeyedItems;
     }
-    /** A program's fetch, even a global one, or its token function may depend on who is calling. Each append then needs its own request. */
+    /**
+     * A program's fetch, even a global one, its interceptors or its token function may depend on who is calling. Each append then
+     * needs its own request.
+     */
     get dependsOnCaller() {
-        return Boolean(this.#options.fetch || this.#tokens) || (0, global_fetch_js_1.kindOfGlobalFetch)() === "replaced";
+        if (this.#options.fetch || this.#tokens || (0, global_fetch_js_1.kindOfGlobalFetch)() === "replaced")
+            return true;
+        const dispatcher = (0, dispatch_js_1.dispatcherBehindFetch)();
+        return dispatcher !== undefined && !(0, plain_dispatcher_js_1.isPlainDispatcher)(dispatcher);
     }
     /** Sends a request once. */
     attempt(method, path, request) {
@@ -184,10 +192,11 @@ class Server {
         const headers = { ...this.#headers };
         if (this.#tokens)
             headers["Authorization"] = `Bearer ${await this.#tokens.current(signal)}`;
-        if (idempotencyKey !== undefined)
-            headers["Idempotency-Key"] = `"${idempotencyKey}"`; // the quotes keep spaces at its ends
-        if (prefer !== undefined)
-            headers["Prefer"] = prefer;
+        if (idempotencyKey)
+            headers["Idempotency-Key"] = `"${(0, headers_js_1.headerValue)(idempotencyKey)}"`; // the quotes keep spaces at its ends
+        const preferences = [prefer, idempotencyKey && (0, headers_js_1.keyPreference)(idempotencyKey)].filter(Boolean);
+        if (preferences.length > 0)
+            headers["Prefer"] = preferences.join(", ");
         if (bookmark !== undefined)
             headers["Producer-Bookmark"] = bookmark;
         if (fence)

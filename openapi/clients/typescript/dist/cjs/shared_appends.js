@@ -31,14 +31,6 @@ exports.routeByKey = "partition=by-key";
 /** Tells whether the client has chosen a record's partition by a hash, and not the program. */
 const isRoutedByKey = (record) => record.partition === undefined;
 exports.isRoutedByKey = isRoutedByKey;
-/**
- * Tells whether the server gets the same key from a shared request as from an append's own header. An empty key would get the whole
- * request refused. Bun before 1.4 changes a header that is not ASCII, so a retry on the other route would be stored again.
- */
-function isShareableKey(key) {
-    const mayChangeInHeader = "Bun" in globalThis && key.some((byte) => byte >= 0x80);
-    return key.length > 0 && !mayChangeInHeader;
-}
 class SharedAppends {
     #server;
     #route;
@@ -57,7 +49,8 @@ class SharedAppends {
     }
     /** Returns undefined if the append cannot share. */
     join(append) {
-        const isFit = isShareableKey(append.key) && append.partition >= 0 && append.record.json.length <= maxRecordSize;
+        // An empty key or a negative partition would get the whole request refused.
+        const isFit = append.key.length > 0 && append.partition >= 0 && append.record.json.length <= maxRecordSize;
         if (!this.#runtimeCanShare || !isFit || this.#isRuledOut())
             return undefined;
         const started = new Promise((resolve) => {

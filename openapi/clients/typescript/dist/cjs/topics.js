@@ -7,6 +7,8 @@ exports.Topics = exports.deletedTopic = void 0;
 // In a request's options, `member` names a JSON field that a valid response must have.
 const errors_js_1 = require("./errors.js");
 const limits_js_1 = require("./limits.js");
+const gather_js_1 = require("./producer/gather.js");
+const edge_js_1 = require("./runtime/edge.js");
 const server_js_1 = require("./server.js");
 const deadline_js_1 = require("./transport/deadline.js");
 /** How long the metadata of a missing topic is used. Another program may create the topic with another number of partitions. */
@@ -69,9 +71,16 @@ class Topics {
         if (signal)
             return this.#fetchAndCache(topic, deadline, signal);
         const lookup = new deadline_js_1.SharedRequest((sharedDeadline) => this.#fetchAndCache(topic, sharedDeadline));
-        const end = () => this.#lookups.delete(topic);
+        const stopSharing = () => {
+            if (this.#lookups.get(topic) === lookup)
+                this.#lookups.delete(topic);
+        };
         this.#lookups.set(topic, lookup);
-        lookup.result.then(end, end);
+        lookup.result.then(stopSharing, stopSharing);
+        // In an edge function, a lookup never ends if its invocation does first. Only calls that are made together are certain to
+        // belong to one invocation. They still share it, because the platform limits an invocation's requests.
+        if ((0, edge_js_1.isEdgeFunction)())
+            void (0, gather_js_1.waitForMicrotasks)().then(stopSharing);
         return lookup.wait(deadline);
     }
     /** Returns what `get` would resolve to, if that is known already. */

@@ -12,7 +12,6 @@ exports.sendableKey = sendableKey;
 // In a request's options, `member` names a JSON field that a valid response must have.
 const each_ack_js_1 = require("./each_ack.js");
 const errors_js_1 = require("./errors.js");
-const headers_js_1 = require("./headers.js");
 const json_js_1 = require("./json.js");
 const options_js_1 = require("./options.js");
 const record_js_1 = require("./record.js");
@@ -42,6 +41,8 @@ async function collect(fill, subject, context) {
         open = false;
     }
 }
+/** With this preference, idempotency keys last as long as their records, so that an import can be repeated weeks later. */
+const keepKeysAsRecords = "keys=as-records";
 /** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 class Writer {
     #server;
@@ -84,7 +85,7 @@ class Writer {
                 isLimited: true,
                 fence,
                 body: `{"records":[${record.json}]}`,
-                idempotencyKey: (0, headers_js_1.headerValue)(key),
+                idempotencyKey: key,
                 prefer: (0, shared_appends_js_1.isRoutedByKey)(record) ? shared_appends_js_1.routeByKey : undefined,
                 mayBeStored: turn?.mayBeStored,
             };
@@ -113,7 +114,7 @@ class Writer {
         if (options.unchecked)
             query.set("unchecked", "true");
         const body = `[${[...values].map(json_js_1.stringify).join()}]`;
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, body };
+        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
@@ -147,7 +148,7 @@ class Writer {
         const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: (0, headers_js_1.headerValue)(key), signal };
+        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
         const sent = [...batches.values()];
         const pending = this.#server.call("POST", "/transactions", request);
         const { appends: stored, duplicate } = await pending.catch((error) => {

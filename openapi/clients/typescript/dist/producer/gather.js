@@ -17,6 +17,8 @@ export async function gather(size, enough) {
         quiet = size() > before ? 0 : quiet + 1;
     }
 }
+/** Waits for as many microtasks as `gather` does if nothing is added. */
+export const waitForMicrotasks = () => gather(() => 0, 1);
 /**
  * Lets the event loop handle the events that have already arrived, such as responses and a web server's requests. It posts a
  * message, because setImmediate is missing in browsers, and fake timers replace it. Without message channels, it does nothing.

@@ -17,7 +17,7 @@ export class Producer {
     #skipper;
     /** The senders by topic and partition. */
     #senders = new Map();
-    /** The records that wait for their topic's metadata, by topic. */
+    /** The records that wait for their topic's metadata, oldest first, by topic. `routed` resolves when none is left. */
     #unrouted = new Map();
     /** The counter that distributes records without a key among the partitions. */
     #roundRobin = 0;
@@ -60,11 +60,11 @@ export class Producer {
         const earlier = this.#unrouted.get(topic);
         const metadata = (this.#skipper ?? this.#topics).peek(topic);
         if (earlier)
-            earlier.push(pending);
+            earlier.records.push(pending);
         else if (metadata)
             this.#route(pending, metadata);
         else
-            void this.#routeLater(topic, [pending]);
+            this.#routeLater(topic, [pending]);
         return pending.result;
     }
     /** Fails a record that has not reached the buffer. */
@@ -150,9 +150,12 @@ export class Producer {
             this.#senders.delete(sender.topic);
         this.#ids.positionsAreStale = true;
     }
+    /** Holds records back until their topic's metadata is known. Later records of the topic join them. */
+    #routeLater(topic, records) {
+        this.#unrouted.set(topic, { records, routed: this.#lookUpAndRoute(topic, records) });
+    }
     /** Looks up a topic's metadata, and then routes the records that have waited for it, in their order. */
-    async #routeLater(topic, waiting) {
-        this.#unrouted.set(topic, waiting);
+    async #lookUpAndRoute(topic, waiting) {
         while (waiting.length > 0) {
             const sentBeforeLookup = new Set(waiting);
             try {
@@ -241,7 +244,8 @@ export class Producer {
         if (!Number.isInteger(partition))
             throw invalid("the partition must be an integer"); // "0" would find no records
         this.#countsRecords = true;
-        await this.#lookUp(topic); // records that were sent earlier may be waiting for this lookup too
+        await this.#lookUp(topic);
+        await this.#unrouted.get(topic)?.routed; // records that were sent earlier may be waiting for another lookup
         const sender = this.#senders.get(topic)?.get(partition);
         await sender?.running; // or the position would omit records in flight, and the program would send them again
         // Return a copy, because a caller that counts `nextSeq` down must not change the sequence numbers of later batches.

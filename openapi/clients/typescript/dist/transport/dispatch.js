@@ -6,13 +6,13 @@
 import { onAbort, reasonOf } from "../runtime/abort.js";
 import { kindOfGlobalFetch } from "../runtime/global_fetch.js";
 import { silenceMs } from "./exchange.js";
-import { dispatcherVersion, globalDispatcher } from "./http1.js";
+import { globalDispatcher } from "./http1.js";
 /** Returns the dispatcher that the global fetch uses, or undefined if requests have to go through that function. */
 export function dispatcherBehindFetch() {
     const hasUnknownAPI = globalDispatcher(3) !== undefined;
     if (kindOfGlobalFetch() !== "node" || hasUnknownAPI)
         return undefined;
-    return globalDispatcher(dispatcherVersion); // the first call of fetch creates it
+    return globalDispatcher(2); // the first call of fetch creates it
 }
 /** Like `exchange`, but with a dispatcher. */
 export function dispatch(dispatcher, url, { method, headers, body }, options) {
@@ -32,7 +32,7 @@ export function dispatch(dispatcher, url, { method, headers, body }, options) {
             throw reasonOf(options.signal);
         const pending = new PendingResponse(url, options, resolve, reject);
         try {
-            dispatcher.dispatch(request, dispatcherVersion === 1 ? handlerV1(pending) : handlerV2(pending));
+            dispatcher.dispatch(request, handlerFor(pending));
         }
         catch (error) {
             pending.onError(error);
@@ -107,20 +107,8 @@ class PendingResponse {
 async function gunzip(body) {
     return new Response(new Blob([body]).stream().pipeThrough(new DecompressionStream("gzip"))).text();
 }
-/** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
-function handlerV1(pending) {
-    return {
-        onConnect: (abort) => pending.onConnect(abort),
-        onHeaders(status, namesAndValues) {
-            const names = namesAndValues.map((text, i) => (i % 2 === 0 ? text.toString("latin1").toLowerCase() : undefined));
-            pending.onHeaders(status, (name) => (names.includes(name) ? namesAndValues[names.indexOf(name) + 1]?.toString("latin1") : undefined));
-        },
-        onData: (chunk) => pending.onData(chunk),
-        onComplete: () => pending.onEnd(),
-        onError: (error) => pending.onError(error),
-    };
-}
-function handlerV2(pending) {
+/** Returns the callbacks that a dispatcher expects for a request. */
+function handlerFor(pending) {
     return {
         onRequestStart: (controller) => pending.onConnect((reason) => controller.abort(reason)),
         onResponseStart: (_, status, headers) => pending.onHeaders(status, (name) => headers[name]?.toString()),

@@ -1,6 +1,7 @@
 "use strict";
 // Waits briefly, so that the records which a program sends in one iteration of the event loop can share a request.
 Object.defineProperty(exports, "__esModule", { value: true });
+exports.waitForMicrotasks = void 0;
 exports.gather = gather;
 exports.handlePendingEvents = handlePendingEvents;
 /**
@@ -21,6 +22,9 @@ async function gather(size, enough) {
         quiet = size() > before ? 0 : quiet + 1;
     }
 }
+/** Waits for as many microtasks as `gather` does if nothing is added. */
+const waitForMicrotasks = () => gather(() => 0, 1);
+exports.waitForMicrotasks = waitForMicrotasks;
 /**
  * Lets the event loop handle the events that have already arrived, such as responses and a web server's requests. It posts a
  * message, because setImmediate is missing in browsers, and fake timers replace it. Without message channels, it does nothing.

@@ -16,7 +16,7 @@ function dispatcherBehindFetch() {
     const hasUnknownAPI = (0, http1_js_1.globalDispatcher)(3) !== undefined;
     if ((0, global_fetch_js_1.kindOfGlobalFetch)() !== "node" || hasUnknownAPI)
         return undefined;
-    return (0, http1_js_1.globalDispatcher)(http1_js_1.dispatcherVersion); // the first call of fetch creates it
+    return (0, http1_js_1.globalDispatcher)(2); // the first call of fetch creates it
 }
 /** Like `exchange`, but with a dispatcher. */
 function dispatch(dispatcher, url, { method, headers, body }, options) {
@@ -36,7 +36,7 @@ function dispatch(dispatcher, url, { method, headers, body }, options) {
             throw (0, abort_js_1.reasonOf)(options.signal);
         const pending = new PendingResponse(url, options, resolve, reject);
         try {
-            dispatcher.dispatch(request, http1_js_1.dispatcherVersion === 1 ? handlerV1(pending) : handlerV2(pending));
+            dispatcher.dispatch(request, handlerFor(pending));
         }
         catch (error) {
             pending.onError(error);
@@ -111,20 +111,8 @@ class PendingResponse {
 async function gunzip(body) {
     return new Response(new Blob([body]).stream().pipeThrough(new DecompressionStream("gzip"))).text();
 }
-/** Adapts to version 1 of the dispatcher API. A method that returned false would pause the response. */
-function handlerV1(pending) {
-    return {
-        onConnect: (abort) => pending.onConnect(abort),
-        onHeaders(status, namesAndValues) {
-            const names = namesAndValues.map((text, i) => (i % 2 === 0 ? text.toString("latin1").toLowerCase() : undefined));
-            pending.onHeaders(status, (name) => (names.includes(name) ? namesAndValues[names.indexOf(name) + 1]?.toString("latin1") : undefined));
-        },
-        onData: (chunk) => pending.onData(chunk),
-        onComplete: () => pending.onEnd(),
-        onError: (error) => pending.onError(error),
-    };
-}
-function handlerV2(pending) {
+/** Returns the callbacks that a dispatcher expects for a request. */
+function handlerFor(pending) {
     return {
         onRequestStart: (controller) => pending.onConnect((reason) => controller.abort(reason)),
         onResponseStart: (_, status, headers) => pending.onHeaders(status, (name) => headers[name]?.toString()),

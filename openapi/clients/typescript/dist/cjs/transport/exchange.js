@@ -77,9 +77,10 @@ const permanentFailures = [
     /bad port|Requests to port \d+ are blocked|unknown scheme|Url scheme|ERR_INVALID_(ARG_|URL)|UND_ERR_INVALID_ARG/, // fetch refuses the request
     /Illegal invocation|instance ?of AbortSignal/, // a fetch that belongs to another object or realm
     /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
+    /Proxy response \(407\)|proxy authentication required/i, // a proxy that wants a password
 ];
-/** Matches the errors with which runtimes report that they could not connect. */
-const connectionFailures = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
+/** Matches the errors with which runtimes report that they could not connect, directly or through a proxy's tunnel. */
+const connectionFailures = /when HTTP Tunneling|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 const isFromNextJs = (error) => typeof Object(error).digest === "string";
 exports.isFromNextJs = isFromNextJs;
@@ -91,7 +92,8 @@ function unanswered(base, error) {
     const thrown = Object(error);
     if ((0, exports.isFromNextJs)(error))
         return error;
-    const { cause } = thrown;
+    // If a proxy refuses a tunnel, the fetch of Node.js wraps the reason in an error that says only "Request was cancelled".
+    const cause = thrown.cause?.message === "Request was cancelled." ? (thrown.cause.cause ?? thrown.cause) : thrown.cause;
     // Some runtimes quote the URL, whose query may have a text that was searched for.
     const reason = String(cause?.message?.trim() || cause?.code || thrown.message || error).replace(/(:\/\/[^\s?]*)\?[^\s)]*/g, "$1");
     // Runtimes describe the cause in different fields, so the patterns search all of them. URLs are left out, because a name in one

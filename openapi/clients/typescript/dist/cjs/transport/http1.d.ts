@@ -3,9 +3,7 @@ export interface Dispatcher {
     dispatch(options: object, handler: object): boolean;
     readonly isMockActive?: boolean | undefined;
 }
-/** The version of the dispatcher API that the fetch of Node.js uses. Version 2 came with undici 8. */
-export declare const dispatcherVersion: number;
-/** Returns undici's global dispatcher for one version of the dispatcher API. */
+/** Returns undici's global dispatcher for one version of the dispatcher API. Node.js uses version 2. */
 export declare const globalDispatcher: (version: number) => Dispatcher | undefined;
 /** Returns the options that keep the global fetch from using HTTP/2 for `url`. In other runtimes, there are none. */
 export declare function http1Options(url: string): {

@@ -1,16 +1,14 @@
 "use strict";
 // Keeps the fetch of Node.js on HTTP/1.1.
 //
-// From Node.js 26 on, fetch uses HTTP/2 over TLS. There, aborting a request ends only its stream, and the connection
+// By default, that fetch uses HTTP/2 over TLS. There, aborting a request ends only its stream, and the connection
 // stays in the pool. If that connection is dead, as after a NAT has dropped it, every retry would time out on it too.
 // With HTTP/1.1, an abort closes the connection.
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.globalDispatcher = exports.dispatcherVersion = void 0;
+exports.globalDispatcher = void 0;
 exports.http1Options = http1Options;
 const host = globalThis;
-/** The version of the dispatcher API that the fetch of Node.js uses. Version 2 came with undici 8. */
-exports.dispatcherVersion = Number.parseInt(host.process?.versions?.undici ?? "", 10) >= 8 ? 2 : 1;
-/** Returns undici's global dispatcher for one version of the dispatcher API. */
+/** Returns undici's global dispatcher for one version of the dispatcher API. Node.js uses version 2. */
 const globalDispatcher = (version) => host[Symbol.for(`undici.globalDispatcher.${version}`)];
 exports.globalDispatcher = globalDispatcher;
 /** Passes requests to the global dispatcher, so that the program's proxy, certificates and mocks still apply. */
@@ -28,7 +26,7 @@ const dispatcher = {
 };
 /** Returns the options that keep the global fetch from using HTTP/2 for `url`. In other runtimes, there are none. */
 function http1Options(url) {
-    const mayUseHTTP2 = url.startsWith("https:") && exports.dispatcherVersion === 2;
+    const mayUseHTTP2 = url.startsWith("https:");
     // Node.js loads undici, which creates the global dispatcher, only when a class such as Request is first accessed.
     if (!mayUseHTTP2 || typeof Request === "undefined")
         return {};

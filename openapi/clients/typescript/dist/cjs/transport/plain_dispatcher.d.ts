@@ -1,0 +1,2 @@
+import type { Dispatcher } from "./http1.js";
+export declare function isPlainDispatcher(dispatcher: Dispatcher): boolean;
