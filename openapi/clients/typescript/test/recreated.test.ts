@@ -39,7 +39,7 @@ const writes: Record<string, (log: Client, name: string, key: string) => Promise
 };
 
 for (const [method, write] of Object.entries(writes)) {
-  test(`${method} uses the lower count after at most one refusal`, async () => {
+  test(`${method} uses the lower count at once, or on a gateway after one refusal`, async () => {
     for (const [kind, log] of Object.entries({ server: client(), gateway: gateway().log })) {
       const name = await topic(`${method}-${kind}`, [], { partitions: 3 });
       const key = String((await expected(name)).indexOf(2));
@@ -47,8 +47,7 @@ for (const [method, write] of Object.entries(writes)) {
 
       await client().deleteTopic(name);
       await topic(name, [], { partitions: 2 });
-      const isRoutedByServer = method === "append" && kind === "server"; // on a gateway, it has no idempotency key
-      if (!isRoutedByServer) await assert.rejects(write(log, name, key), { code: "unknown-partition" });
+      if (kind === "gateway") await assert.rejects(write(log, name, key), { code: "unknown-partition" });
       await write(log, name, key);
       assert.deepEqual(await sendKeys(log, name), await expected(name));
     }

@@ -20,6 +20,8 @@ export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffse
 export interface NumberedBatch {
   topic: string;
   partition: number;
+  /** See `PendingRecord`. */
+  partitionCount: number | undefined;
   baseSeq: number;
   count: number;
   /** The URL and the request for sending the batch on its own. */
@@ -171,9 +173,9 @@ function packRequests(gathered: CombinedBatch[]): { items: CombinedBatch[]; body
   return requests.map(({ items, encoded }) => ({ items, body: bodyOf(encoded) }));
 }
 
-/** Adds to a batch's body the fields that its own request has in the path and in a header. */
-function encodeItem({ topic, partition, request: { body, bookmark } }: NumberedBatch): string {
-  return `${JSON.stringify({ topic, partition, bookmark }).slice(0, -1)},${body.slice(1)}`;
+/** Adds to a batch's body the fields that its own request has in the path and in headers. */
+function encodeItem({ topic, partition, partitionCount, request: { body, bookmark } }: NumberedBatch): string {
+  return `${JSON.stringify({ topic, partition, partitionCount, bookmark }).slice(0, -1)},${body.slice(1)}`;
 }
 
 /** Checks a response against its request. A misconfigured cache or proxy can return one that belongs to another request. */
