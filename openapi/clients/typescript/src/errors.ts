@@ -65,6 +65,15 @@ export const hasAnyCode = (error: unknown, codes: string[]): boolean => codes.so
 /** Tells whether a request has certainly changed nothing. */
 export const isRefusal = (error: unknown): error is OncelogError => error instanceof OncelogError && error.outcome === "not-applied";
 
+/** Returns an error with another outcome. It makes a copy, because other calls may have got the same error. */
+export function withOutcome(error: unknown, outcome: Problem["outcome"]): unknown {
+  if (!(error instanceof OncelogError)) return error;
+
+  const { code, message, retryable, status, problem } = error;
+  const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
+  return new OncelogError({ code, detail, outcome, retryable }, status, problem);
+}
+
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export const blamesContent = (error: unknown): boolean => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 

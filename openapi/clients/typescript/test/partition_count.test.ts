@@ -123,13 +123,33 @@ for (const wasStored of [true, false]) {
   });
 }
 
+test("a transaction that was stored before one of its topics lost a partition is not stored twice, or reported as refused", async (t) => {
+  const [{ log, line }, kept] = [await knowing(t, "shrunk", 2), await topic("kept")];
+  line.respond = async (request, send) => {
+    if (!isWrite(request)) return send();
+
+    line.respond = (_, send) => send();
+    await send();
+    await recreate("shrunk", 1);
+    throw new Error("cut");
+  };
+
+  const stored = log.transaction((tx) => {
+    for (const key of keys) tx.send("shrunk", 0, { key });
+    tx.send(kept, 0);
+  });
+
+  await assert.rejects(stored, { code: "key-reused", outcome: "unknown" });
+  assert.deepEqual(await values(kept), [0]);
+});
+
 test("records keep the partition that the program has chosen, and their order", async (t) => {
   const { log } = await knowing(t, "chosen", 1);
   await grow("chosen", 3);
 
   await Promise.all(upTo(50).flatMap((n) => [log.send("chosen", -1), log.send("chosen", n, { partition: 0 })]));
 
-  const inFirst = await all(client().read<number>("chosen"));
+  const inFirst = await all(client().read<number>("chosen", { partition: 0 }));
   assert.deepEqual(inFirst.map(({ value }) => value).filter((value) => value >= 0), upTo(50));
 });
 

@@ -22,7 +22,7 @@ function gateway() {
     }
 
     const response = await fetch(url, init);
-    if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), autoCreateTopics: 2 });
+    if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), capabilities: ["done"], autoCreateTopics: 2 });
     if (init?.method !== "GET" || !/\/topics\/[^/]+$/.test(String(url))) return response;
     const about = (await response.json()) as { id: string; partitions: number };
     state.lookups++;

@@ -13,6 +13,12 @@ export interface LookupOptions {
 }
 /** Placeholder metadata for a topic that was deleted recently. Its partition count is unknown, so it must not be used to route keys. */
 export declare const deletedTopic: TopicMetadata;
+/**
+ * Tells whether a write that has sent its partition count may have been refused because the topic has another count. The refused
+ * records are then not in that topic: the server looks for duplicates before it compares the counts, and a partition that is gone
+ * has no records.
+ */
+export declare const mayBlameCount: (error: unknown) => boolean;
 /** The metadata cache. Closed topics are not cached. */
 export declare class Topics {
     #private;
@@ -35,6 +41,11 @@ export declare class Topics {
      * Makes the next call of `get` ask the server again, if a write's error shows that the topic or a cached partition is missing.
      */
     noteFailedWrite(topic: string, partition: number, error: unknown): void;
-    /** Makes the next call of `get` ask the server again, because that has chosen another partition for a new record. */
+    /** Makes the next call of `get` ask the server again, because that has not accepted the partition that the client has chosen. */
     noteRerouted(topic: string): void;
+    /**
+     * Tells whether a topic's partition count differs from one that a refused write has used. The writes that are refused together
+     * share one lookup.
+     */
+    hasOtherCount(topic: string, usedCount: number, options: LookupOptions): Promise<boolean>;
 }

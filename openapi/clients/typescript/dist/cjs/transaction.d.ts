@@ -4,7 +4,7 @@ import { type SendContext } from "./options.js";
 import type { IdPool } from "./producer/id_pool.js";
 import { type Ack, type Outgoing, type SendOptions } from "./record.js";
 import { type Schemas, type Server } from "./server.js";
-import type { Topics } from "./topics.js";
+import { type Topics } from "./topics.js";
 export interface AppendOptions extends SendOptions {
     /** Any text that names the event. Without one, only the retries of this call are recognised. */
     idempotencyKey?: string;
@@ -51,8 +51,10 @@ export declare class Writer {
      * A record without a partition or a record key goes to the partition that its `home` selects. A worker sets `home` to the
      * partition of the input record, which keeps the results of one input partition in order. Without a `home`, the idempotency key
      * selects the partition, so that a repeat by another process is the same request.
+     *
+     * If the server refuses the transaction because a topic's partition count has changed, the records are routed again.
      */
-    transact(records: Outgoing[], { deadline, idempotencyKey, commits, signal }: TransactOptions): Promise<Ack[]>;
+    transact(records: Outgoing[], options: TransactOptions): Promise<Ack[]>;
 }
 /** Returns an idempotency key as UTF-8, or its digest if it is too long or cannot be in a header. The default is a random key. */
 export declare function sendableKey(key?: string): Promise<Uint8Array>;

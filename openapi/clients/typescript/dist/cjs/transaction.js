@@ -19,6 +19,7 @@ const returned_js_1 = require("./returned.js");
 const server_js_1 = require("./server.js");
 const shared_appends_js_1 = require("./shared_appends.js");
 const slips_js_1 = require("./slips.js");
+const topics_js_1 = require("./topics.js");
 /** Calls `fill`, and returns the records that it has sent and its return value. `subject` names it in errors. */
 async function collect(fill, subject, context) {
     const records = [];
@@ -126,47 +127,88 @@ class Writer {
      * A record without a partition or a record key goes to the partition that its `home` selects. A worker sets `home` to the
      * partition of the input record, which keeps the results of one input partition in order. Without a `home`, the idempotency key
      * selects the partition, so that a repeat by another process is the same request.
+     *
+     * If the server refuses the transaction because a topic's partition count has changed, the records are routed again.
      */
-    async transact(records, { deadline, idempotencyKey, commits = [], signal }) {
-        const [first] = records;
-        if (!first)
+    async transact(records, options) {
+        if (records.length === 0)
             return [];
-        const key = await sendableKey(idempotencyKey);
-        const home = (0, record_js_1.partitionOf)(key, 2 ** 31);
-        // Group the records by topic and partition. `indexes` has the position in `records` of each of a batch's records.
+        return this.#transactWithKey(records, await sendableKey(options.idempotencyKey), options);
+    }
+    async #transactWithKey(records, key, options) {
+        const { deadline, commits = [], signal } = options;
+        const batches = await this.#routeToBatches(records, (0, record_js_1.partitionOf)(key, 2 ** 31), signal);
+        const body = `{"appends":[${batches.map(encodeBatch).join()}],"commits":${JSON.stringify(commits)}}`;
+        // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
+        const fence = commits.length === 0 ? await this.#fence.claim(records[0].topic) : undefined;
+        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
+        try {
+            return acksOf(batches, await this.#server.call("POST", "/transactions", request));
+        }
+        catch (error) {
+            for (const { topic, partition } of batches)
+                this.#topics.noteFailedWrite(topic, partition, error);
+            if (!(0, topics_js_1.mayBlameCount)(error))
+                throw error;
+            // The server refuses a missing partition before it looks for duplicates, so other topics may have an earlier attempt. The
+            // idempotency key keeps that from being stored twice, but a later failure must not claim that nothing is stored.
+            const mayBeStored = (0, errors_js_1.hasCode)(error, "unknown-partition") && !(0, errors_js_1.isRefusal)(error);
+            try {
+                if (await this.#isMisrouted(batches, signal))
+                    return await this.#transactWithKey(records, key, options);
+            }
+            catch (laterError) {
+                if (!mayBeStored)
+                    throw laterError;
+            }
+            throw error;
+        }
+    }
+    /** Groups a transaction's records by topic and partition. `home` selects the partition of a record that has nothing else to select it. */
+    async #routeToBatches(records, home, signal) {
+        const topics = new Map();
         const batches = new Map();
         for (const [i, record] of records.entries()) {
-            const { partitions } = await this.#topics.get(record.topic, { signal });
-            const partition = (0, record_js_1.route)(record, partitions, () => record.home ?? home);
-            const destination = `"topic":${JSON.stringify(record.topic)},"partition":${partition}`;
-            const batch = batches.get(destination) ?? { topic: record.topic, partition, indexes: [], records: [] };
+            const { topic } = record;
+            // The cache may change meanwhile, but one count must route all records of a topic.
+            const metadata = topics.get(topic) ?? (await this.#topics.get(topic, { signal }));
+            topics.set(topic, metadata);
+            const partition = (0, record_js_1.route)(record, metadata.partitions, () => record.home ?? home);
+            const destination = `${partition} ${topic}`;
+            const batch = batches.get(destination) ?? { topic, partition, partitionCount: undefined, records: [], indexes: [] };
             batches.set(destination, batch);
-            batch.indexes.push(i);
             batch.records.push(record.json);
+            batch.indexes.push(i);
+            // A gateway's own count can be stale, so it checks none.
+            if (record.partition === undefined && !metadata.inKafka)
+                batch.partitionCount = metadata.partitions;
         }
-        const appends = Array.from(batches, ([destination, batch]) => `{${destination},"records":[${batch.records.join()}]}`);
-        const body = `{"appends":[${appends.join()}],"commits":${JSON.stringify(commits)}}`;
-        // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
-        const fence = commits.length === 0 ? await this.#fence.claim(first.topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
-        const sent = [...batches.values()];
-        const pending = this.#server.call("POST", "/transactions", request);
-        const { appends: stored, duplicate } = await pending.catch((error) => {
-            for (const { topic, partition } of sent)
-                this.#topics.noteFailedWrite(topic, partition, error);
-            throw error;
-        });
-        // The response has one entry for each batch. Turn those into one acknowledgement for each record, in the caller's order.
-        const acks = [];
-        for (const [b, { partition, baseOffset, uncompared }] of stored.entries()) {
-            for (const [n, i] of sent[b]?.indexes.entries() ?? []) {
-                acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate, uncompared: Boolean(uncompared) };
-            }
-        }
-        return acks;
+        return [...batches.values()];
+    }
+    /**
+     * Tells whether a topic of a refused transaction has another partition count than the one that has routed it. If none has, the
+     * transaction would be refused forever.
+     */
+    async #isMisrouted(batches, signal) {
+        const usedCounts = new Map(batches.flatMap(({ topic, partitionCount }) => (partitionCount ? [[topic, partitionCount]] : [])));
+        const changes = await Promise.all(Array.from(usedCounts, ([topic, count]) => this.#topics.hasOtherCount(topic, count, { signal })));
+        return changes.includes(true);
     }
 }
 exports.Writer = Writer;
+function encodeBatch({ topic, partition, partitionCount, records }) {
+    return `${JSON.stringify({ topic, partition, partitionCount }).slice(0, -1)},"records":[${records.join()}]}`;
+}
+/** The response has one entry for each batch. This turns those into one acknowledgement for each record, in the caller's order. */
+function acksOf(batches, { appends, duplicate }) {
+    const acks = [];
+    for (const [b, { partition, baseOffset, uncompared }] of appends.entries()) {
+        for (const [n, i] of batches[b]?.indexes.entries() ?? []) {
+            acks[i] = { partition, offset: baseOffset === null ? null : baseOffset + n, duplicate, uncompared: Boolean(uncompared) };
+        }
+    }
+    return acks;
+}
 const maxKeyBytes = 255;
 /** Returns an idempotency key as UTF-8, or its digest if it is too long or cannot be in a header. The default is a random key. */
 async function sendableKey(key = (0, json_js_1.randomName)()) {

@@ -58,7 +58,7 @@ export class SendBuffer {
         const result = new Promise((...ends) => {
             [resolve, reject] = ends;
         });
-        return { record, deadline: this.#server.deadline(), number: this.#accepted++, result, resolve, reject };
+        return { record, deadline: this.#server.deadline(), number: this.#accepted++, partitionCount: undefined, result, resolve, reject };
     }
     resolve(pending, ack) {
         pending.resolve(ack);

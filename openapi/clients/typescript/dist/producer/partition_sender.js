@@ -9,10 +9,13 @@
 // When a batch fails permanently, a producer without a name continues at sequence 0, under a new epoch or a new producer id. To
 // "renumber" a batch is to send it again in that new sequence. A named producer has only one sequence, so its sender stops instead.
 //
+// If a batch is refused because the topic's partition count has changed, the sender gives all of its records back to the producer.
+//
 // `server.attempt` sends a request once, and `server.call` retries it until its deadline. In a request's options, `member` names a
 // JSON field that a valid response must have.
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { path, pause, retryDelayMs } from "../server.js";
+import { mayBlameCount } from "../topics.js";
 import { RetryAge } from "../transport/retry_age.js";
 import { gather } from "./gather.js";
 import { countKeptRecords, reportLoss } from "./losses.js";
@@ -125,8 +128,10 @@ export class PartitionSender {
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
         const retryAges = baseSeq === 0 ? [new RetryAge()] : [];
-        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
-        const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
+        const partitionCount = partitionCountOf(batch);
+        const prefer = partitionCount === undefined ? undefined : `partition-count=${partitionCount}`;
+        const request = { member: "nextSeq", deadline: 0, upload: true, prefer, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
+        const numbered = { topic: this.topic, partition: this.partition, partitionCount, baseSeq, count: records.length, url: this.#url, request };
         const isPipelined = ahead.length > 0;
         const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
         const firstAttempt = { request, attempt: this.#context.combiner.attempt(numbered, mayCombine), isPipelined, failed: false };
@@ -219,6 +224,8 @@ export class PartitionSender {
     async #recover(oldest, error) {
         const { records } = oldest;
         this.#expectsSuccess = false;
+        if (mayBlameCount(error) && (await this.#isMisrouted(oldest)))
+            return this.#giveRecordsBack(error);
         if (error instanceof OncelogError) {
             this.#warnOfLoss(error);
             const { code, problem } = error;
@@ -242,6 +249,28 @@ export class PartitionSender {
         // batches.
         const half = records.length >> 1;
         this.#inflight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+    }
+    /** Tells whether the refused oldest batch, and all records behind it, must be routed again. */
+    async #isMisrouted(oldest) {
+        const usedCount = partitionCountOf(oldest);
+        if (usedCount === undefined)
+            return false;
+        // If a later batch was acknowledged, this one was stored too, in a topic that has been replaced since.
+        const attempts = await Promise.all(this.#inflight.map(({ firstAttempt }) => firstAttempt?.attempt));
+        if (attempts.some((attempt) => attempt && "answer" in attempt))
+            return false;
+        // With the same count, the records would be refused forever. If the lookup fails, the producer's own lookup decides their fate.
+        return this.#context.topics.hasOtherCount(this.topic, usedCount, { deadline: this.#deadline }).catch(() => true);
+    }
+    /**
+     * Gives all records back to the producer. A delayed copy of the refused batch would be refused too, and the batches behind it
+     * cannot be stored without it.
+     */
+    #giveRecordsBack(refusal) {
+        this.#endSequence(refusal);
+        const records = this.#inflight.splice(0).flatMap((batch) => batch.records).concat(this.#waiting.splice(0));
+        this.#waitingChars = this.#renumberings = 0;
+        this.#context.onMisrouted(this.topic, records);
     }
     /**
      * Warns if a refusal of the oldest batch shows that the server has fewer records than it has acknowledged. A named producer needs
@@ -367,6 +396,8 @@ export class PartitionSender {
         return path("topics", this.topic, "partitions", this.partition, "batches");
     }
 }
+/** Returns the partition count that has routed a batch, unless none of its records has one. All records of a sender have the same. */
+const partitionCountOf = ({ records }) => records.find(({ partitionCount }) => partitionCount)?.partitionCount;
 /** Tells whether a batch was refused, and certainly not stored, because of its producer id, epoch or sequence numbers. */
 const blamesSequence = (error) => isRefusal(error) && hasAnyCode(error, newIdCodes);
 /** Tells whether a batch was refused, and certainly not stored, because it is too large or has a malformed record. */

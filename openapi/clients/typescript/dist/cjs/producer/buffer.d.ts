@@ -6,6 +6,8 @@ export interface PendingRecord {
     deadline: number;
     /** How many records the buffer had accepted before this one. */
     number: number;
+    /** The partition count that has chosen its partition, if the server is to check that. */
+    partitionCount: number | undefined;
     result: Promise<Ack>;
     resolve: (ack: Ack) => void;
     reject: (error: unknown) => void;

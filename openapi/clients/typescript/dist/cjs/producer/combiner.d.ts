@@ -4,6 +4,8 @@ export type BatchAck = Pick<Schemas["AppendResponse"], "baseOffset" | "lastOffse
 export interface NumberedBatch {
     topic: string;
     partition: number;
+    /** See `PendingRecord`. */
+    partitionCount: number | undefined;
     baseSeq: number;
     count: number;
     /** The URL and the request for sending the batch on its own. */

@@ -144,9 +144,9 @@ function packRequests(gathered) {
     }
     return requests.map(({ items, encoded }) => ({ items, body: bodyOf(encoded) }));
 }
-/** Adds to a batch's body the fields that its own request has in the path and in a header. */
-function encodeItem({ topic, partition, request: { body, bookmark } }) {
-    return `${JSON.stringify({ topic, partition, bookmark }).slice(0, -1)},${body.slice(1)}`;
+/** Adds to a batch's body the fields that its own request has in the path and in headers. */
+function encodeItem({ topic, partition, partitionCount, request: { body, bookmark } }) {
+    return `${JSON.stringify({ topic, partition, partitionCount, bookmark }).slice(0, -1)},${body.slice(1)}`;
 }
 /** Checks a response against its request. A misconfigured cache or proxy can return one that belongs to another request. */
 function acknowledgeAll(acks, items) {

@@ -1,5 +1,5 @@
 import { type Server } from "../server.js";
-import type { TopicMetadata, Topics } from "../topics.js";
+import { type TopicMetadata, type Topics } from "../topics.js";
 import type { PendingRecord, SendBuffer } from "./buffer.js";
 import type { Combiner } from "./combiner.js";
 import { type Place, type ProducerIds } from "./producer_id.js";
@@ -14,6 +14,8 @@ export interface SenderContext {
     ids: ProducerIds;
     /** Called for the first failed batch of a named producer, after which the sender sends nothing more. */
     onStopped(sender: PartitionSender, error: unknown): void;
+    /** Takes back all records of a sender, none of which is stored, because their topic has another partition count now. */
+    onMisrouted(topic: string, records: PendingRecord[]): void;
     /** Called when a sender has no more records, and its topic is closed. */
     onClosed(sender: PartitionSender): Promise<void>;
 }

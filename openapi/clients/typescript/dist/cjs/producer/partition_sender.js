@@ -12,10 +12,13 @@ exports.PartitionSender = void 0;
 // When a batch fails permanently, a producer without a name continues at sequence 0, under a new epoch or a new producer id. To
 // "renumber" a batch is to send it again in that new sequence. A named producer has only one sequence, so its sender stops instead.
 //
+// If a batch is refused because the topic's partition count has changed, the sender gives all of its records back to the producer.
+//
 // `server.attempt` sends a request once, and `server.call` retries it until its deadline. In a request's options, `member` names a
 // JSON field that a valid response must have.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
+const topics_js_1 = require("../topics.js");
 const retry_age_js_1 = require("../transport/retry_age.js");
 const gather_js_1 = require("./gather.js");
 const losses_js_1 = require("./losses.js");
@@ -128,8 +131,10 @@ class PartitionSender {
         const json = records.map(({ record }) => record.json).join();
         const body = `{"pid":${this.#producerId?.pid},"epoch":${this.#producerId?.epoch},"baseSeq":${baseSeq},"records":[${json}]}`;
         const retryAges = baseSeq === 0 ? [new retry_age_js_1.RetryAge()] : [];
-        const request = { member: "nextSeq", deadline: 0, upload: true, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
-        const numbered = { topic: this.topic, partition: this.partition, baseSeq, count: records.length, url: this.#url, request };
+        const partitionCount = partitionCountOf(batch);
+        const prefer = partitionCount === undefined ? undefined : `partition-count=${partitionCount}`;
+        const request = { member: "nextSeq", deadline: 0, upload: true, prefer, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
+        const numbered = { topic: this.topic, partition: this.partition, partitionCount, baseSeq, count: records.length, url: this.#url, request };
         const isPipelined = ahead.length > 0;
         const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
         const firstAttempt = { request, attempt: this.#context.combiner.attempt(numbered, mayCombine), isPipelined, failed: false };
@@ -222,6 +227,8 @@ class PartitionSender {
     async #recover(oldest, error) {
         const { records } = oldest;
         this.#expectsSuccess = false;
+        if ((0, topics_js_1.mayBlameCount)(error) && (await this.#isMisrouted(oldest)))
+            return this.#giveRecordsBack(error);
         if (error instanceof errors_js_1.OncelogError) {
             this.#warnOfLoss(error);
             const { code, problem } = error;
@@ -245,6 +252,28 @@ class PartitionSender {
         // batches.
         const half = records.length >> 1;
         this.#inflight.splice(0, 1, { records: records.slice(0, half) }, { records: records.slice(half) });
+    }
+    /** Tells whether the refused oldest batch, and all records behind it, must be routed again. */
+    async #isMisrouted(oldest) {
+        const usedCount = partitionCountOf(oldest);
+        if (usedCount === undefined)
+            return false;
+        // If a later batch was acknowledged, this one was stored too, in a topic that has been replaced since.
+        const attempts = await Promise.all(this.#inflight.map(({ firstAttempt }) => firstAttempt?.attempt));
+        if (attempts.some((attempt) => attempt && "answer" in attempt))
+            return false;
+        // With the same count, the records would be refused forever. If the lookup fails, the producer's own lookup decides their fate.
+        return this.#context.topics.hasOtherCount(this.topic, usedCount, { deadline: this.#deadline }).catch(() => true);
+    }
+    /**
+     * Gives all records back to the producer. A delayed copy of the refused batch would be refused too, and the batches behind it
+     * cannot be stored without it.
+     */
+    #giveRecordsBack(refusal) {
+        this.#endSequence(refusal);
+        const records = this.#inflight.splice(0).flatMap((batch) => batch.records).concat(this.#waiting.splice(0));
+        this.#waitingChars = this.#renumberings = 0;
+        this.#context.onMisrouted(this.topic, records);
     }
     /**
      * Warns if a refusal of the oldest batch shows that the server has fewer records than it has acknowledged. A named producer needs
@@ -371,6 +400,8 @@ class PartitionSender {
     }
 }
 exports.PartitionSender = PartitionSender;
+/** Returns the partition count that has routed a batch, unless none of its records has one. All records of a sender have the same. */
+const partitionCountOf = ({ records }) => records.find(({ partitionCount }) => partitionCount)?.partitionCount;
 /** Tells whether a batch was refused, and certainly not stored, because of its producer id, epoch or sequence numbers. */
 const blamesSequence = (error) => (0, errors_js_1.isRefusal)(error) && (0, errors_js_1.hasAnyCode)(error, producer_id_js_1.newIdCodes);
 /** Tells whether a batch was refused, and certainly not stored, because it is too large or has a malformed record. */

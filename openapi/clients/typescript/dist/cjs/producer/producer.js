@@ -5,6 +5,10 @@ exports.Producer = void 0;
 //
 // A named producer can continue an earlier run in two ways. With `resume`, the program sends its whole input again, and the
 // `RecordSkipper` leaves out what is stored. With `place`, the program asks how many records are stored, and skips them itself.
+//
+// A producer without a name follows a change of a topic's partition count. Its batches say which count has routed them, and a single
+// server refuses them if the topic has another. The producer then holds the topic's new records back until all of its senders are
+// idle, and first routes the records that those have given back. A record therefore never overtakes an earlier one with its key.
 const errors_js_1 = require("../errors.js");
 const record_js_1 = require("../record.js");
 const topics_js_1 = require("../topics.js");
@@ -22,6 +26,8 @@ class Producer {
     #senders = new Map();
     /** The records that wait for their topic's metadata, oldest first, by topic. `routed` resolves when none is left. */
     #unrouted = new Map();
+    /** The partition count that has routed the records in each topic's senders, if the server checks it. It changes only while they are idle. */
+    #partitionCounts = new Map();
     /** The counter that distributes records without a key among the partitions. */
     #roundRobin = 0;
     /** True if the program resumes or has called `place`. Sequence numbers then count its input, so no record may be left out. */
@@ -47,7 +53,8 @@ class Producer {
             return topics.forget(sender.topic);
         };
         const explain = (sender, error) => this.#skipper?.explain(sender.topic, sender.partition, error) ?? error;
-        this.#context = { server, combiner: new combiner_js_1.Combiner(server), topics, buffer, explain, ids: this.#ids, onStopped, onClosed };
+        const onMisrouted = (topic, records) => this.#routeAgain(topic, records);
+        this.#context = { server, combiner: new combiner_js_1.Combiner(server), topics, buffer, explain, ids: this.#ids, onStopped, onMisrouted, onClosed };
     }
     send(topic, value, options) {
         if (this.#closed)
@@ -64,7 +71,7 @@ class Producer {
         const metadata = (this.#skipper ?? this.#topics).peek(topic);
         if (earlier)
             earlier.records.push(pending);
-        else if (metadata)
+        else if (metadata && !this.#hasCountChanged(topic, metadata))
             this.#route(pending, metadata);
         else
             this.#routeLater(topic, [pending]);
@@ -149,9 +156,30 @@ class Producer {
         if (senders?.get(sender.partition) !== sender)
             return;
         senders.delete(sender.partition);
-        if (senders.size === 0)
-            this.#senders.delete(sender.topic);
         this.#ids.positionsAreStale = true;
+        if (senders.size > 0)
+            return;
+        this.#senders.delete(sender.topic);
+        this.#partitionCounts.delete(sender.topic);
+    }
+    #hasCountChanged(topic, { partitions }) {
+        return partitions !== (this.#partitionCounts.get(topic) ?? partitions);
+    }
+    /** Puts records that a sender has given back among those that wait for their topic's metadata, in the order of their calls. */
+    #routeAgain(topic, records) {
+        const waiting = this.#unrouted.get(topic)?.records;
+        if (!waiting) {
+            this.#routeLater(topic, records);
+            return;
+        }
+        for (const pending of records)
+            waiting.push(pending);
+        waiting.sort((a, b) => a.number - b.number);
+    }
+    /** Waits until the senders of a topic have stored, failed or given back all records, so that another count may route the next. */
+    async #drainSenders(topic) {
+        await Promise.all(Array.from(this.#senders.get(topic)?.values() ?? [], ({ running }) => running));
+        this.#partitionCounts.delete(topic);
     }
     /** Holds records back until their topic's metadata is known. Later records of the topic join them. */
     #routeLater(topic, records) {
@@ -160,11 +188,13 @@ class Producer {
     /** Looks up a topic's metadata, and then routes the records that have waited for it, in their order. */
     async #lookUpAndRoute(topic, waiting) {
         while (waiting.length > 0) {
-            const sentBeforeLookup = new Set(waiting);
+            const lastBeforeLookup = waiting.at(-1)?.number ?? -1;
             try {
                 const metadata = await this.#lookUp(topic, { deadline: (retryAt, error) => this.#expireUnrouted(waiting, retryAt, error) });
                 if (this.#skipper)
                     await this.#skipper.load();
+                if (this.#hasCountChanged(topic, metadata))
+                    await this.#drainSenders(topic);
                 for (const pending of waiting)
                     this.#route(pending, metadata);
                 break;
@@ -174,7 +204,7 @@ class Producer {
                     this.#stop(error); // later records must not get these records' sequence numbers
                 // The topic may have been created since the lookup began, so the records that were sent meanwhile need another one.
                 const mayExistNow = (0, errors_js_1.hasCode)(error, "unknown-topic") && !this.#countsRecords;
-                const failed = mayExistNow ? waiting.filter((pending) => sentBeforeLookup.has(pending)) : waiting;
+                const failed = mayExistNow ? waiting.filter((pending) => pending.number <= lastBeforeLookup) : waiting;
                 for (const pending of waiting.splice(0, failed.length))
                     this.#buffer.reject(pending, error);
             }
@@ -230,6 +260,11 @@ class Producer {
             this.#hasWarnedOfKeys = true;
             console.warn(`${topic}: the named producer "${this.#ids.name}" sends all keys to partition 0; with resume, a new import spreads them`);
         }
+        // A gateway's own count can be stale, so it checks none.
+        const isCountChecked = this.#ids.name === undefined && record.partition === undefined && !metadata.inKafka;
+        pending.partitionCount = isCountChecked ? metadata.partitions : undefined;
+        if (isCountChecked)
+            this.#partitionCounts.set(topic, metadata.partitions);
         let sender = this.#senders.get(topic)?.get(partition);
         if (!sender) {
             sender = new partition_sender_js_1.PartitionSender(this.#context, topic, partition, metadata);
