@@ -39,6 +39,14 @@ export const hasCode = (error, code) => error instanceof OncelogError && error.c
 export const hasAnyCode = (error, codes) => codes.some((code) => hasCode(error, code));
 /** Tells whether a request has certainly changed nothing. */
 export const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
+/** Returns an error with another outcome. It makes a copy, because other calls may have got the same error. */
+export function withOutcome(error, outcome) {
+    if (!(error instanceof OncelogError))
+        return error;
+    const { code, message, retryable, status, problem } = error;
+    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
+    return new OncelogError({ code, detail, outcome, retryable }, status, problem);
+}
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 /**

@@ -3,7 +3,7 @@
 // A client "claims" its producer name by asking the server for the name's producer id and a new epoch. That fences the clients with
 // older epochs. The batches of `send` carry the id and the epoch in their bodies. Appends and transactions do not, so they get them
 // in the header Producer-Fence.
-import { OncelogError } from "./errors.js";
+import { OncelogError, withOutcome } from "./errors.js";
 import { path } from "./server.js";
 /** After this time, the client tries again if the claim of its name was refused, or if a browser did not let it send the header. */
 const recheckMs = 60_000;
@@ -99,11 +99,7 @@ export class NameFence {
         console.warn(`append and transaction may not be fenced if another client claims this name; ${reason}`);
     }
 }
-/** Fails a write whose records have not been sent. It throws a copy of the error, because other calls may have got the same one. */
+/** Fails a write whose records have not been sent. */
 function throwAsNotApplied(error) {
-    if (!(error instanceof OncelogError))
-        throw error;
-    const { code, message, retryable, status, problem } = error;
-    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-    throw new OncelogError({ code, detail, outcome: "not-applied", retryable }, status, problem);
+    throw withOutcome(error, "not-applied");
 }

@@ -6,7 +6,7 @@
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
 import { eachAckOf } from "./each_ack.js";
-import { hasCode, invalid, isRefusal } from "./errors.js";
+import { invalid, isRefusal, withOutcome } from "./errors.js";
 import { randomName, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { encode, fromByteString, partitionOf, route } from "./record.js";
@@ -145,16 +145,14 @@ export class Writer {
                 this.#topics.noteFailedWrite(topic, partition, error);
             if (!mayBlameCount(error))
                 throw error;
-            // The server refuses a missing partition before it looks for duplicates, so other topics may have an earlier attempt. The
-            // idempotency key keeps that from being stored twice, but a later failure must not claim that nothing is stored.
-            const mayBeStored = hasCode(error, "unknown-partition") && !isRefusal(error);
             try {
                 if (await this.#isMisrouted(batches, signal))
                     return await this.#transactWithKey(records, key, options);
             }
             catch (laterError) {
-                if (!mayBeStored)
-                    throw laterError;
+                // The server refuses a missing partition before it looks for duplicates, so other topics may have an attempt that got no
+                // response. The idempotency key keeps that from being stored twice, but the error must not claim that nothing is stored.
+                throw isRefusal(error) ? laterError : withOutcome(laterError, "unknown");
             }
             throw error;
         }

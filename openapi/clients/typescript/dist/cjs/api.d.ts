@@ -1134,6 +1134,8 @@ export interface paths {
          *
          *     A record whose idempotency key belongs to a different record is refused with `key-reused`. With a key for each record, the request's other records are stored nevertheless, and the error names the refused ones.
          *
+         *     For an import that may be repeated much later, add the header `Prefer: keys=as-records`. Per-record keys then last as long as the topic can keep their records, but at least 7 and at most 800 days. The preference is ignored for digests, and if the topic has `retentionBytes`, or an `idempotencyMs` other than the default.
+         *
          *     With `keyFrom`, the server extracts each record's key from the given location, and chooses the partition by that key. `maxBatchBytes` applies to the whole request. If the request fails after the records for some partitions were stored, the error's `outcome` is `unknown`, and a retry stores the rest. Older servers ignore `keyFrom`, so check that GET /limits lists the `key-from` capability.
          *
          *     With `missingKey=store`, the server also stores records without a usable idempotency key, and NDJSON lines that are not valid JSON. The idempotency key of such a record is derived from the request's digest and the record's position in it, so only an identical request counts as a retry.
@@ -1371,6 +1373,8 @@ export interface components {
              * @example 0
              */
             partition: number;
+            /** @description The duplicates that are uncompared only because the server limits how much it reads for one request. To have them compared, send them again in smaller requests. Each number is that of a line or an array element, from 0, and blank lines count. Records without an idempotency key are never listed. Absent if there are none. */
+            resendToCompare?: number[];
             /**
              * @description The name of the topic.
              * @example orders
@@ -5975,7 +5979,7 @@ export interface operations {
                 pid?: number;
                 /** @description Only producers whose IDs or names contain this string, ignoring case */
                 search?: string;
-                /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started */
+                /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started, or has an open gap */
                 state?: "active" | "idle" | "refused";
             };
             header?: never;

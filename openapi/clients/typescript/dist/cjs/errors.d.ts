@@ -38,6 +38,8 @@ export declare const hasCode: (error: unknown, code: string) => boolean;
 export declare const hasAnyCode: (error: unknown, codes: string[]) => boolean;
 /** Tells whether a request has certainly changed nothing. */
 export declare const isRefusal: (error: unknown) => error is OncelogError;
+/** Returns an error with another outcome. It makes a copy, because other calls may have got the same error. */
+export declare function withOutcome(error: unknown, outcome: Problem["outcome"]): unknown;
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export declare const blamesContent: (error: unknown) => boolean;
 /**

@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.markStopped = exports.autoCreatePauses = exports.HandlerMistake = exports.isTooLargeAfterLoss = exports.blamesContent = exports.isRefusal = exports.hasAnyCode = exports.hasCode = exports.OncelogError = void 0;
+exports.withOutcome = withOutcome;
 exports.invalid = invalid;
 exports.stopped = stopped;
 exports.blamesProducer = blamesProducer;
@@ -49,6 +50,14 @@ exports.hasAnyCode = hasAnyCode;
 /** Tells whether a request has certainly changed nothing. */
 const isRefusal = (error) => error instanceof OncelogError && error.outcome === "not-applied";
 exports.isRefusal = isRefusal;
+/** Returns an error with another outcome. It makes a copy, because other calls may have got the same error. */
+function withOutcome(error, outcome) {
+    if (!(error instanceof OncelogError))
+        return error;
+    const { code, message, retryable, status, problem } = error;
+    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
+    return new OncelogError({ code, detail, outcome, retryable }, status, problem);
+}
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);
 exports.blamesContent = blamesContent;

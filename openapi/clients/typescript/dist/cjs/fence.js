@@ -103,11 +103,7 @@ class NameFence {
     }
 }
 exports.NameFence = NameFence;
-/** Fails a write whose records have not been sent. It throws a copy of the error, because other calls may have got the same one. */
+/** Fails a write whose records have not been sent. */
 function throwAsNotApplied(error) {
-    if (!(error instanceof errors_js_1.OncelogError))
-        throw error;
-    const { code, message, retryable, status, problem } = error;
-    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-    throw new errors_js_1.OncelogError({ code, detail, outcome: "not-applied", retryable }, status, problem);
+    throw (0, errors_js_1.withOutcome)(error, "not-applied");
 }

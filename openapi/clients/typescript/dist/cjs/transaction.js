@@ -150,16 +150,14 @@ class Writer {
                 this.#topics.noteFailedWrite(topic, partition, error);
             if (!(0, topics_js_1.mayBlameCount)(error))
                 throw error;
-            // The server refuses a missing partition before it looks for duplicates, so other topics may have an earlier attempt. The
-            // idempotency key keeps that from being stored twice, but a later failure must not claim that nothing is stored.
-            const mayBeStored = (0, errors_js_1.hasCode)(error, "unknown-partition") && !(0, errors_js_1.isRefusal)(error);
             try {
                 if (await this.#isMisrouted(batches, signal))
                     return await this.#transactWithKey(records, key, options);
             }
             catch (laterError) {
-                if (!mayBeStored)
-                    throw laterError;
+                // The server refuses a missing partition before it looks for duplicates, so other topics may have an attempt that got no
+                // response. The idempotency key keeps that from being stored twice, but the error must not claim that nothing is stored.
+                throw (0, errors_js_1.isRefusal)(error) ? laterError : (0, errors_js_1.withOutcome)(laterError, "unknown");
             }
             throw error;
         }
