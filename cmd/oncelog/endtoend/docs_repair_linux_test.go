@@ -118,9 +118,12 @@ func TestRepairNamesTokensThatMatchARecoveredTopic(t *testing.T) {
 	g.oncelog("topic", "create", "payments")
 	g.stop()
 	g.createToken("--name", "reports", "--scope", "consume", "--topic-prefix", "re")
+	g.createToken("--name", "one", "--scope", "consume:recovered-0")
 	g.damageText(t, "payments")
 
 	command := "oncelog restore --damaged " + g.data + " new-data"
-	w.wantShownLines(command, `warning: the prefix "re" gives the token "reports" access … "recovered-0"`, w.run(command))
+	output := w.run(command)
+	w.wantShownLines(command, `warning: the prefix "re" gives the token "reports" access … "recovered-0"`, output)
+	w.wantShownLines(command, `warning: … gives the token "one" access … "recovered-0"`, output)
 	g.removeDataDir()
 }

@@ -52,6 +52,18 @@ func TestTutorial(t *testing.T) {
 		}
 	}
 
+	r.typeSteps(commands, shown)
+	if len(shown) < 10 {
+		t.Errorf("found the output of %d steps, want at least 10", len(shown))
+	}
+}
+
+// typeSteps runs commands in one shell. shown has what some of them must print, by their index. In it, … stands for any
+// text within a line.
+func (r *docShell) typeSteps(commands []string, shown map[int]string) {
+	t := r.t
+	t.Helper()
+
 	output := func(i int) string { return filepath.Join(r.dir, fmt.Sprint("output", i)) }
 	script := "set +e\n" // Some commands are meant to fail.
 	for i, text := range commands {
@@ -73,10 +85,6 @@ func TestTutorial(t *testing.T) {
 		if !regexp.MustCompile(pattern).Match(printed) {
 			t.Errorf("%s\nprinted\n%s\nwant\n%s", commands[i], printed, want)
 		}
-	}
-
-	if len(shown) < 10 {
-		t.Errorf("found the output of %d steps, want at least 10", len(shown))
 	}
 }
 
