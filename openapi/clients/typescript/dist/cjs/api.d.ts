@@ -10030,7 +10030,7 @@ export interface operations {
                 "Producer-Seq"?: number;
                 /** @description The record key, if the body is the value of a single record */
                 "Record-Key"?: string;
-                /** @description Makes retries safe without `pid`, `epoch` and `baseSeq`. Ignored if those are given */
+                /** @description Makes retries safe without `pid`, `epoch` and `baseSeq`. Ignored if those are given. In a generated SDK, use only ASCII */
                 "Idempotency-Key"?: string;
                 /** @description With `wait=0`, an out-of-order batch is rejected immediately, instead of being held while the server waits for the preceding batches */
                 Prefer?: string;
@@ -11083,7 +11083,7 @@ export interface operations {
                 unchecked?: boolean;
             };
             header?: {
-                /** @description Any string that identifies this append. A retry with the same key is not stored again. It must be UTF-8. Other spellings of the name, such as X-Idempotency-Key, work too */
+                /** @description Any string that identifies this append. A retry with the same key is not stored again. It must be UTF-8, and in a generated SDK ASCII. Other spellings of the name, such as X-Idempotency-Key, work too */
                 "Idempotency-Key"?: string;
             };
             path: {
@@ -11756,7 +11756,7 @@ export interface operations {
         parameters: {
             query?: never;
             header?: {
-                /** @description Makes retries safe without pid, epoch and baseSeq */
+                /** @description Makes retries safe without pid, epoch and baseSeq. In a generated SDK, use only ASCII */
                 "Idempotency-Key"?: string;
             };
             path?: never;
