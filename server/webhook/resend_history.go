@@ -60,7 +60,7 @@ func (all resentOffsetsByPartition) addOffset(record letters.Position) {
 // record's delivery trace shows it as delivered. Errors are ignored, because the delivery itself succeeded. The
 // trace then shows the resend only while the attempt is still in memory.
 func (s *Service) persistResentOffset(ctx context.Context, t *store.Topic, consumer string, record letters.Position) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), markResentTimeout)
+	ctx, cancel := newMarkingContext(ctx)
 	defer cancel()
 
 	_ = s.cache.resent.Update(ctx, settings.KeyOf(t, consumer), func(all resentOffsetsByPartition) ([]byte, error) {
