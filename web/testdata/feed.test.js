@@ -100,6 +100,20 @@ test("the feed ends after a 401, and tells an expired JWT from other tokens", as
   }
 });
 
+test("a token that may not follow the server polls the findings, until it may not see those either", async (t) => {
+  globalThis.document = Object.assign(new EventTarget(), { hidden: false });
+  t.mock.method(globalThis, "setTimeout", (run, ms) => ms < 10_000 && setImmediate(run));
+  t.mock.method(globalThis, "clearTimeout", () => {});
+  const refusal = (status) => new Response('{"retryable":false}', { status });
+  const responses = [refusal(403), Response.json({ findings: [], complete: true }), refusal(403)];
+  const fetched = t.mock.method(globalThis, "fetch", async () => responses.shift() ?? refusal(401));
+
+  const states = [];
+  await follow((kind, state) => kind === "state" && states.push(state));
+  assert.deepEqual(states, ["live", "forbidden"]);
+  assert.deepEqual(fetched.mock.calls.map((call) => call.arguments[0].split("/").at(-1)), ["events", "findings", "findings"]);
+});
+
 test("the feed ends after a proxy's refusal, and does not blame the token", async (t) => {
   globalThis.document = Object.assign(new EventTarget(), { hidden: false });
   for (const status of [401, 403]) {
@@ -116,7 +130,7 @@ test("an error in the page's own code does not count as an outage", async (t) =>
   globalThis.document = Object.assign(new EventTarget(), { hidden: false });
   t.mock.method(console, "error", () => {});
   t.mock.method(globalThis, "setTimeout", (run, ms) => ms < 10_000 && setImmediate(run));
-  const responses = [new Response(sample), new Response("data: <html>\n\n"), null, new Response('{"retryable":false}', { status: 403 })];
+  const responses = [new Response(sample), new Response("data: <html>\n\n"), null, new Response('{"retryable":false}', { status: 401 })];
   t.mock.method(globalThis, "fetch", async () => responses.shift() ?? Promise.reject(new TypeError("Failed to fetch")));
   t.mock.method(globalThis, "clearTimeout", () => {});
 
@@ -127,5 +141,5 @@ test("an error in the page's own code does not count as an outage", async (t) =>
     }
     states.push(state);
   });
-  assert.deepEqual(states, ["failed", "broken", "broken", "forbidden"]);
+  assert.deepEqual(states, ["failed", "broken", "broken", "unauthenticated"]);
 });

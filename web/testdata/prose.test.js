@@ -58,9 +58,11 @@ test("a command is whole if a name begins with a hyphen", () => {
 });
 
 test("a stranger's text is never code", () => {
-  const answer = ` The last answer said: oncelog token list ${utc}`;
-  assert.deepEqual(splitAdvice(`The key "oncelog token list" waits. Use --key.${answer}`, {}),
-    ['The key "oncelog token list" waits. Use ', "--key", `.${answer}`]);
+  for (const which of ["last answer", "commonest answer (999 of 1,000)"]) {
+    const answer = ` The ${which} said: oncelog token list ${utc}`;
+    assert.deepEqual(splitAdvice(`The key "oncelog token list" waits. Use --key.${answer}`, {}),
+      ['The key "oncelog token list" waits. Use ', "--key", `.${answer}`]);
+  }
 });
 
 test("a command gets the server's URL, unless that is the default", () => {

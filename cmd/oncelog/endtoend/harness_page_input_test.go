@@ -2,6 +2,7 @@ package endtoend
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/chromedp"
@@ -42,10 +43,17 @@ func (p *page) pointAt(selector string) {
 func (p *page) tap(selector string) {
 	p.tb.Helper()
 	x, y := p.centerOf(selector)
+	p.tapAt(x, y, time.Now())
+}
+
+// tapAt touches a point of the window. The page's events have the given time, however slow the machine is.
+func (p *page) tapAt(x, y float64, at time.Time) {
+	p.tb.Helper()
 	for _, event := range []input.DispatchTouchEventParams{
 		{Type: input.DispatchTouchEventTypeTouchStart, TouchPoints: []*input.TouchPoint{{X: x, Y: y}}},
 		{Type: input.DispatchTouchEventTypeTouchEnd, TouchPoints: []*input.TouchPoint{}},
 	} {
+		event.Timestamp = input.TimeSinceEpoch(float64(at.UnixMilli()) / 1000)
 		if _, err := chromedp.Call(p.ctx, input.DispatchTouchEvent, event); err != nil {
 			p.tb.Fatal(err)
 		}

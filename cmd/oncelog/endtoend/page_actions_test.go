@@ -1,6 +1,7 @@
 package endtoend
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 	"time"
@@ -106,7 +107,7 @@ func TestPageReportsFailedActionsAsPast(t *testing.T) {
 	p.visit("#/consumers/payments/shop", "shop – oncelog")
 	p.clickButton("main", "Pause")
 	p.waitForText("#push-state", "paused")
-	p.click(firstResendButton)
+	eval[chromedp.Void](p, fmt.Sprintf(`document.querySelector(%q).click()`, firstResendButton)) // as if it were not hidden yet
 	p.waitForText(letterRow(0), "the record was not sent, because the push was paused")
 
 	p.clickButton("main", "Resume")

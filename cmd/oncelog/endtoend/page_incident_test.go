@@ -61,9 +61,9 @@ func (b *brokenHandler) wantResent(t *testing.T, indexes ...int) {
 
 // startIncident starts a server with access control, on which the push "shop" has made dead letters of the events
 // evt_0, evt_1 and so on in the topic "payments". It opens the page with an admin's token.
-func startIncident(t *testing.T, events int) (*serverProcess, *page, *brokenHandler) {
+func startIncident(t *testing.T, events int, flags ...string) (*serverProcess, *page, *brokenHandler) {
 	t.Helper()
-	g, handler := newPageServerWithAuth(t, "--push-allow", "127.0.0.1"), &brokenHandler{}
+	g, handler := newPageServerWithAuth(t, append(flags, "--push-allow", "127.0.0.1")...), &brokenHandler{}
 	target := httptest.NewServer(handler)
 	t.Cleanup(target.Close)
 

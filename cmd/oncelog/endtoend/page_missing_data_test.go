@@ -45,16 +45,16 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.do(chromedp.Reload())
 	p.useToken(g.createToken("--scope", "consume", "--name", "ben"))
 
-	const needsAdmin = "needs a token with the admin scope. Use another token"
+	const needsInspect = "needs a token with the inspect or admin scope. Use another token"
 	for _, v := range []struct{ name, hash, title, words string }{
 		{"consumers", "#/consumers", "Consumers", "all consumers and pushes, the page "},
 		{"topic", "#/topics/payments", "payments", "all consumers and pushes, the page "},
-		{"push", "#/consumers/payments/shop", "shop", "its positions, push and dead letters, the page "},
-		{"worker", "#/consumers/orders/billing", "billing", "its positions, push and dead letters, the page "},
-		{"story", "#/story/orders/0/0", "order-0", "Erase buttons, the page "},
+		{"push", "#/consumers/payments/shop", "shop", "its positions and dead letters, the page "},
+		{"worker", "#/consumers/orders/billing", "billing", "its positions and dead letters, the page "},
+		{"story", "#/story/orders/0/0", "order-0", "other callers' workers, the page "},
 	} {
 		p.visit(v.hash, v.title+" – oncelog")
-		p.waitForMainText(v.words + needsAdmin)
+		p.waitForMainText(v.words + needsInspect)
 		p.waitUntil(`!document.querySelector("[data-unsure]")`)
 		p.wantNoClaimOfNoData()
 		p.saveScreenshot("reader-" + v.name)
@@ -65,13 +65,10 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	p.search("")
 	p.waitForText(".record-mark", "dead letter")
 
-	const refused = "needs the scope admin; the caller has consume. What this means Use another token"
-	p.visit("#/try", "Try it – oncelog")
-	p.click("#try-key")
-	p.waitForMainText(refused)
-	p.visit("#/topics/orders/0", "orders/0 – oncelog")
-	p.clickButton("main", "Take a snapshot")
-	p.waitForMainText(refused)
+	for hash, title := range map[string]string{"#/try": "Try it", "#/topics/orders/0": "orders/0"} {
+		p.visit(hash, title+" – oncelog")
+		p.wantOnlyButtonsThatChangeNothing()
+	}
 
 	_, err = g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
@@ -81,7 +78,7 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 
 	p.clickButton("main", "Use another token")
 	p.waitForText("#sentence", "This server requires a token.")
-	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "admin", "--topic-prefix", "orders"}} {
+	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "consume", "--topic-prefix", "orders"}} {
 		eval[string](p,
 			fmt.Sprintf(`sessionStorage.setItem("oncelog.token", %q), ""`,
 				g.createToken(append(rights, "--name", fmt.Sprint("limited", i))...)))
@@ -89,7 +86,7 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 		p.waitForText("#sentence", "This token lacks permission to view the status page.")
 		for _, hash := range []string{"#/", "#/topics", "#/topics/payments", "#/producers", "#/consumers", "#/story/orders/0/0"} {
 			p.visit(hash, "Use another token – oncelog")
-			p.waitForMainText("the consume or admin scope, and without a topic prefix")
+			p.waitForMainText("or with the consume scope for all topics")
 			p.wantNoClaimOfNoData()
 		}
 	}
@@ -97,7 +94,7 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 
 	eval[string](p, fmt.Sprintf(`document.querySelector("#token").value = %q`, g.createToken("--scope", "admin", "--name", "carl")))
 	p.clickButton("main", "Sign in")
-	p.waitUntil(`document.querySelector('[data-consumer="billing"]') && document.querySelector(".needs-admin").hidden`)
+	p.waitUntil(`document.querySelector('[data-consumer="billing"]') && !document.querySelector(".needs-admin:not([hidden])")`)
 }
 
 // proxyRefusalRule makes a proxy answer the requests whose URL matches a pattern with a problem.

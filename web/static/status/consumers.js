@@ -3,13 +3,14 @@
 import { action } from "./actions.js";
 import { get, Problem, path, query } from "./api.js";
 import { consumerTopics } from "./consumer-topics.js";
+import { Deletions, readPartitions } from "./deletions.js";
 import { scheduleButton } from "./delivery.js";
 import { facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { age, ago, count, counted, duration, until } from "./format.js";
 import { letters } from "./letters.js";
 import { move } from "./move.js";
+import { hasScope, mayChangeVisibleConsumers, needsScope } from "./permissions.js";
 import { obstacleNote, push } from "./push.js";
-import { isAdmin, needsAdmin } from "./settings.js";
 import { link, panel, pastFailure, table, view } from "./view.js";
 
 const since = (time) => (time === null ? "never" : ago(time));
@@ -38,6 +39,8 @@ function readBy(c) {
 
 const waited = (c) => (c.oldestWaitingAt === undefined ? "–" : duration(age(c.oldestWaitingAt)));
 
+const someTopics = (names) => `${names.slice(0, 5).map((name) => `"${name}"`).join(", ")}${names.length > 5 ? " and other topics" : ""}`;
+
 const openFindings = (status, topic, name) => status?.findings.filter((f) => f.topic === topic && f.consumer === name && f.level !== "over") ?? [];
 
 // Returns the tag of a consumer: what is wrong with it, that it has read a closed topic to its end, or that it is scheduled.
@@ -52,14 +55,16 @@ function standing(c, status) {
 }
 
 /**
- * Returns a table of consumers: {element, show(consumers, {more, ownOnly, gap, page}), mark(status)}. With topics, it has a column for them.
- * With ownOnly, the token does not see all consumers, and gap is a sentence about others that may be missing. In both
- * cases, the table does not say that there are none. page identifies the part of a longer list that is shown.
+ * Returns a table of consumers: {element, show(consumers, {more, ownOnly, ownOnlyIn, gap, page}), mark(status)}. With topics, it has a column for them.
+ * With ownOnly, the token does not see all consumers, in the topics ownOnlyIn if they are given. gap is a sentence about
+ * others that may be missing. In both cases, the table does not say that there are none. page identifies the part of a
+ * longer list that is shown.
  */
 export function consumerTable({ topics, ...options }) {
   let status = null;
   let shown = null;
-  const hint = needsAdmin("This token sees only its own consumers. To show all consumers and pushes, the page");
+  const limitation = h("span");
+  const hint = needsScope("inspect", limitation);
   const missing = h("p", { class: "note wait small", hidden: true });
   const list = table({
     name: "consumers", key: (c) => `${c.topic} ${c.name}`, cards: true, ...options,
@@ -74,9 +79,10 @@ export function consumerTable({ topics, ...options }) {
   });
   return {
     element: h("div", { class: "part consumers" }, list.element, hint, missing),
-    show(items, { more = false, ownOnly, gap, page }) {
+    show(items, { more = false, ownOnly, ownOnlyIn, gap, page }) {
       shown = [items, more];
       hint.hidden = !ownOnly;
+      setText(limitation, `This token sees only its own consumers${ownOnlyIn === undefined ? "" : ` of ${someTopics(ownOnlyIn)}`}. To show all consumers and pushes, the page`);
       missing.hidden = gap === "";
       setText(missing, gap);
       list.sayIfEmpty(ownOnly || gap !== "" ? "" : options.empty);
@@ -123,14 +129,16 @@ export function consumers() {
         }
         return null; // one broken topic must not hide the consumers of the others
       })));
-      const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => `"${t.name}"`);
+      const unread = read.filter((_, i) => pages[i]?.nextPageToken !== null).map((t) => t.name);
+      const seesAll = await Promise.all(read.map((t) => hasScope("inspect", t.name)));
+      const ownOnlyIn = read.filter((t, i) => !seesAll[i] && pages[i]?.items.length < (t.totals?.consumers ?? Infinity)).map((t) => t.name);
       list.show(pages.flatMap((p) => p?.items ?? []), {
         page: id,
-        ownOnly: read.length > 0 && !await isAdmin(read[0].name, signal),
+        ownOnly: ownOnlyIn.length > 0, ownOnlyIn,
         gap: [
           isPaged && "Sorting and the search box cover only the topics on this page. The overview lists the consumers that are furthest behind.",
           isFiltered && !isPaged && read.length === 0 && "No topic with a consumer matches.",
-          unread.length > 0 && `The page could not load all consumers of ${unread.slice(0, 5).join(", ")}${unread.length > 5 ? " and other topics" : ""}.`,
+          unread.length > 0 && `The page could not load all consumers of ${someTopics(unread)}.`,
         ].filter(Boolean).join(" "),
       });
     },
@@ -141,6 +149,9 @@ export function consumers() {
 export function consumer(topic, name) {
   let pushed = false;
   let admin = true;
+  let seesLetters = true;
+  let listsRecords = false; // as dead letters or attempts
+  const deletions = new Deletions(topic);
   const refresh = () => v.refresh();
   const report = h("div", { class: "part" });
   const moveButton = (p) => action("Move…", report, async () => {
@@ -165,13 +176,13 @@ export function consumer(topic, name) {
   const overall = facts(["Lag", "Longest wait", "Read by"], { id: "consumer-facts" });
   const notes = h("div", { class: "part", id: "consumer-findings" });
   const showNotes = keyed(notes, () => obstacleNote(topic));
-  const given = letters(topic, name, refresh);
-  const sender = push(topic, name, refresh);
+  const given = letters(topic, name, deletions, refresh);
+  const sender = push(topic, name, deletions, refresh);
   const expectation = h("span");
   const [mark, unmark] = [true, false].map((wanted) => scheduleButton(topic, name, wanted, report, refresh));
   const schedule = h("p", { class: "muted small links", id: "consumer-schedule", hidden: true }, expectation, mark, unmark);
   const positions = panel("Positions", overall.element, schedule, report, list.element);
-  const foreign = needsAdmin("This consumer belongs to another caller. To show its positions, push and dead letters, the page");
+  const foreign = needsScope("inspect", "This consumer belongs to another caller. To show its positions and dead letters, the page");
   const ifForeign = (error) => {
     if (error.code !== "forbidden") {
       throw error;
@@ -181,8 +192,13 @@ export function consumer(topic, name) {
   const v = view({
     title: name, above: [link("Consumers", "consumers"), link(topic, "topics", topic)], isAboutTopic: true,
     async load(signal) {
+      if (listsRecords && deletions.update(await readPartitions(topic, signal, { boundsOnly: true })).hasNewErasures) {
+        given.forgetQuotes();
+      }
       const [about, open] = await Promise.all([get(path`/topics/${topic}/consumers/${name}`, signal).catch(ifForeign), given.read(signal)]);
-      admin = open !== "forbidden";
+      admin = await hasScope("admin", topic);
+      seesLetters = open !== "forbidden";
+      const mayChange = await mayChangeVisibleConsumers(topic);
       foreign.hidden = about !== null;
       positions.hidden = about === null;
       if (about === null) {
@@ -192,16 +208,19 @@ export function consumer(topic, name) {
       overall.set({ Lag: count(about.lag), "Longest wait": waited(about), "Read by": readBy(about) });
       finished.hidden = !about.finished;
       schedule.hidden = pushed && !about.scheduled;
-      mark.hidden = about.scheduled === true;
-      unmark.hidden = !mark.hidden;
+      mark.hidden = !mayChange || about.scheduled === true;
+      unmark.hidden = !mayChange || about.scheduled !== true;
       setText(expectation, about.scheduled ? `This consumer is marked as scheduled, so records can wait ${pushed ? "during a pause" : "for it"} without raising a warning.`
         : "The server warns when records wait too long for a worker. If this consumer only runs periodically, mark it as scheduled.");
       setAttribute(list.element, "data-readonly", !admin);
       list.show(about.partitions);
+      const sending = await sender.read(signal);
+      const attempts = sending.attempts ?? [];
       if (typeof open !== "string") {
-        given.show(open, pushed);
+        given.show(open, { isAdmin: admin, isPushed: pushed, isPaused: sending.paused === true, attempts });
       }
-      await sender.load(signal, typeof open === "string" ? null : open);
+      listsRecords = attempts.length > 0 || !given.element.hidden;
+      await sender.load(sending, typeof open === "string" ? null : open, signal);
     },
   }, notes, foreign, finished, given.element, sender.element, positions);
   return {
@@ -209,7 +228,7 @@ export function consumer(topic, name) {
     show(status) {
       const findings = openFindings(status, topic, name);
       sender.show(findings.filter((f) => f.code.startsWith("push-")));
-      const shown = findings.filter((f) => !admin || !f.code.startsWith("push-") && f.code !== "dead-letters"); // an admin has panels for the others
+      const shown = findings.filter((f) => !(admin && f.code.startsWith("push-")) && !(seesLetters && f.code === "dead-letters")); // the others have panels
       showNotes(shown.map((f) => ({
         id: `${f.code} ${f.partition}`, text: f.sentence, finding: f, record: f.offset === undefined ? undefined : f,
       })), (o) => o.id);

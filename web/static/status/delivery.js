@@ -13,9 +13,10 @@
 /** @typedef {Behind & Outlook & {waited: number, urgent: boolean}} Row */
 
 import { action } from "./actions.js";
-import { call, get, path, query, token } from "./api.js";
+import { call, get, path, query } from "./api.js";
 import { h, replace, setAttribute, setText } from "./dom.js";
 import { age, count, counted, duration, moment, nearly, rate } from "./format.js";
+import { hiddenWithToken, mayChangeVisibleConsumers } from "./permissions.js";
 import { table } from "./view.js";
 
 /**
@@ -102,8 +103,7 @@ export function scheduleButton(topic, consumer, scheduled, report, done) {
  * @returns {HTMLButtonElement}
  */
 export function scheduleButtonIfAllowed(topic, consumer, report) {
-  const button = scheduleButton(topic, consumer, true, report);
-  button.hidden = token() !== "";
+  const button = hiddenWithToken(scheduleButton(topic, consumer, true, report));
   if (button.hidden) {
     mayChangeConsumer(topic, consumer).then((isAllowed) => {
       button.hidden = !isAllowed;
@@ -118,7 +118,11 @@ export function scheduleButtonIfAllowed(topic, consumer, report) {
  * @returns {Promise<boolean>}
  */
 async function mayChangeConsumer(topic, consumer) {
-  /** @type {{items: {name: string}[]}} only those that the token may use */
+  if (!await mayChangeVisibleConsumers(topic)) {
+    return false;
+  }
+
+  /** @type {{items: {name: string}[]}} */
   const { items } = await get(path`/topics/${topic}/consumers` + query({ limit: 1000 }));
   return items.some((c) => c.name === consumer);
 }

@@ -36,7 +36,7 @@ export function exportLinks(topic) {
   let renewAt = 0;
 
   function show() {
-    setText(what, `Export ${selected === null ? "all records" : "the matches in the list"} as `);
+    setText(what, `Export ${selected === null ? "all records" : "all matches"} as `);
     for (const { at, options, link } of exports) {
       setAttribute(link, "href", root + at + query({ ...selected, ...options, ticket: tickets.get(at) }).replace(/\?$/, ""));
     }

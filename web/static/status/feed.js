@@ -1,13 +1,16 @@
-// The page's feed of samples and status reports, from GET /events.
+// The page's feed of samples and status reports, from GET /events. That needs a token for all topics, so with any other
+// the page polls GET /findings, and gets no samples.
 
 import { credentials, serverURL } from "./api.js";
 import { ConnectionError, fetchWithIdleTimeout } from "./silence.js";
 
+/** @typedef {import("../../../openapi/clients/typescript/src/api.js").components["schemas"]["FindingList"]} FindingList */
 /** @typedef {(kind: string, value: unknown, reason?: string) => void} Listener */
 /** @typedef {"polled" | "broken" | "failed" | "unauthenticated" | "expired" | "forbidden" | "proxy-refused"} Outcome why a connection has ended */
 
 const idleTimeoutMs = 15_000; // A healthy server sends a sample every second.
 const pollIntervalMs = 10_000;
+const findingsIntervalMs = 5000;
 const maxBackoffMs = 5000;
 
 /**
@@ -25,6 +28,7 @@ const maxBackoffMs = 5000;
 export async function follow(listener) {
   let lastEventID = "";
   let failures = 0;
+  let isPartial = false; // the token sees only some topics
   /** @type {string | undefined} */
   let reason;
 
@@ -38,6 +42,13 @@ export async function follow(listener) {
     if (!ok) {
       return "broken";
     }
+    if (isPartial) {
+      listener("status", partialStatus(/** @type {FindingList} */ (parseEventData(await readText(chunks)))));
+      failures = 0;
+      listener("state", "live");
+      return "polled";
+    }
+
     const received = new Set();
     for await (const { id, event = "sample", data } of parseEvents(chunks)) {
       lastEventID = id ?? lastEventID;
@@ -61,15 +72,34 @@ export async function follow(listener) {
     if (lastEventID !== "") {
       headers["Last-Event-ID"] = lastEventID;
     }
-    const outcome = await fetchWithIdleTimeout(`${serverURL}/events`, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
+    const url = `${serverURL}/${isPartial ? "findings" : "events"}`;
+    const outcome = await fetchWithIdleTimeout(url, { headers, cache: "no-store" }, idleTimeoutMs, read).catch(outcomeOfError);
+    if (outcome === "forbidden" && !isPartial) {
+      isPartial = true;
+      continue;
+    }
     if (outcome !== "polled") {
       listener("state", outcome, reason);
     }
     if (isRefusal(outcome)) {
       return;
     }
-    await pause(document.hidden ? pollIntervalMs : Math.min(1000 * failures++, maxBackoffMs));
+    const visiblePauseMs = isPartial && outcome === "polled" ? findingsIntervalMs : Math.min(1000 * failures++, maxBackoffMs);
+    await pause(document.hidden ? pollIntervalMs : visiblePauseMs);
   }
+}
+
+/**
+ * Returns a status like that of GET /events, for the findings about some topics.
+ * @param {FindingList} list
+ * @returns {object}
+ */
+function partialStatus({ findings, complete }) {
+  return {
+    isPartial: true, findings, level: findings.find((f) => f.level !== "over")?.level ?? "ok",
+    sentence: complete ? "Nothing in your topics needs attention." : "The server could not check all consumers.",
+    advice: "This token sees only some topics, so the page does not show the state of the whole server.",
+  };
 }
 
 /**
@@ -126,16 +156,24 @@ function outcomeOfRefusal(status, retryable) {
  * @returns {Promise<{retryable?: unknown, detail?: string}>} empty if the body is not JSON
  */
 async function readProblem(chunks) {
-  let body = "";
-  for await (const chunk of chunks) {
-    body += chunk;
-  }
-
+  const body = await readText(chunks);
   try {
     return JSON.parse(body) ?? {};
   } catch {
     return {};
   }
+}
+
+/**
+ * @param {AsyncIterable<string>} chunks
+ * @returns {Promise<string>}
+ */
+async function readText(chunks) {
+  let text = "";
+  for await (const chunk of chunks) {
+    text += chunk;
+  }
+  return text;
 }
 
 /**

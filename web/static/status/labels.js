@@ -1,28 +1,31 @@
 // What to call a record in lists of dead letters and attempts, which know only its partition and offset.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @import { Deletions } from "./deletions.js" */
 /** @typedef {components["schemas"]["StoredRecord"]} StoredRecord */
-/** @typedef {{partition: number, offset: number, answer: string | null, differs?: boolean}} Mention a dead letter or an attempt */
-/** @typedef {{name: string, about: string}} Label the event id or record key, and the event's type or the beginning of the value */
+/** @typedef {{partition: number, offset: number, answer: string | null, differs?: boolean, erased?: boolean}} Mention a dead letter or an attempt */
+/** @typedef {{name: string, about: string, isMissing?: boolean}} Label
+ *   the event id or record key, and the event's type or the beginning of the value. isMissing: a read has skipped the offset */
 
 import { get, Problem, path, query } from "./api.js";
 import { eventName, eventType, hidesEventID, shorten, valueText } from "./events.js";
 import { position } from "./format.js";
 
-const keptFor = 15_000; // ms until a label is read again, so that it goes when its record is erased
+const keptFor = 15_000; // ms until a label is read again, because Kafka's compaction deletes records without a trace
 const ordinarySize = 64 << 10; // larger records are read again less often
 
 /**
  * Returns a function that adds labels to mentions of a topic's records. It remembers them until the next call.
  * Without a record, the name is the position. If the record was trimmed, its copy in a dead-letter topic is used.
  * @param {string} topic
+ * @param {Deletions} deletions
  * @returns {<T extends Mention>(mentions: T[], deadLetterTopic: string | null, signal: AbortSignal) => Promise<(T & Label)[]>}
  */
-export function labeller(topic) {
+export function labeller(topic, deletions) {
   /** @type {Map<string, {label: Label, validUntil: number}>} */
   let known = new Map();
-  // The server hides an answer as soon as its record is erased. With the answer in the key, the label goes with it.
-  const keyOf = (/** @type {Mention} */ m) => `${m.partition} ${m.offset} ${m.differs} ${m.answer}`;
+  // The key changes when the record may have been deleted, so that its label goes with it.
+  const keyOf = (/** @type {Mention} */ m) => `${m.partition} ${m.offset} ${m.differs} ${m.erased} ${deletions.stateOf(m)}`;
   return async (mentions, deadLetterTopic, signal) => {
     const distinct = new Map(mentions.map((m) => [keyOf(m), m]));
     known = new Map(await Promise.all([...distinct].map(async ([key, m]) => {
@@ -61,7 +64,8 @@ async function read(topic, mention, deadLetterTopic, signal) {
   const record = typeof original === "object" && original.offset === offset ? original : undefined; // a read skips a hole
   const size = record?.valueBase64?.length ?? 0;
   const eventID = record && await eventIDOf(topic, mention, record, signal);
-  return { label: labelOf(mention, record, eventID), validUntil: performance.now() + keptFor * Math.max(1, size / ordinarySize) };
+  const isMissing = record === undefined && typeof original !== "string";
+  return { label: { ...labelOf(mention, record, eventID), isMissing }, validUntil: performance.now() + keptFor * Math.max(1, size / ordinarySize) };
 }
 
 /**

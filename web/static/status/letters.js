@@ -1,18 +1,22 @@
 // The open dead letters of a consumer, with buttons that resend and dismiss them.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @import { Deletions } from "./deletions.js" */
 /** @typedef {components["schemas"]["DeadLetter"]} Letter */
 /** @typedef {Letter & import("./labels.js").Label} Labelled */
-/** @typedef {Omit<components["schemas"]["DeadLetterList"], "items"> & {items: Labelled[]}} Letters */
+/** @typedef {components["schemas"]["PushAttempt"]} Attempt */
+/** @typedef {Omit<components["schemas"]["DeadLetterList"], "items"> & {items: Labelled[], closed: Labelled[]}} Letters
+ *   closed has those that are still on the screen, although they are no longer open */
+/** @typedef {{isAdmin: boolean, isPushed: boolean, isPaused: boolean, attempts: Attempt[]}} Circumstances */
 
 import { action, ask } from "./actions.js";
 import { call, get, path, query } from "./api.js";
 import { h, keyed, replace, setText } from "./dom.js";
-import { count, counted } from "./format.js";
+import { count, counted, position } from "./format.js";
 import { listHold } from "./hold.js";
 import { labeller } from "./labels.js";
 import { hasRecord, letterRow } from "./letter-row.js";
-import { inQueues, resend, resendNote } from "./resend.js";
+import { accepted as wasAccepted, inQueues, removeQuotes, resend, resendNote } from "./resend.js";
 import { retrySteps } from "./retry.js";
 import { setting } from "./settings.js";
 import { link, pastFailure } from "./view.js";
@@ -20,33 +24,42 @@ import { link, pastFailure } from "./view.js";
 const shownLetters = 50;
 
 const keyOf = (/** @type {Letter} */ letter) => `${letter.partition} ${letter.offset} ${letter.at}`;
+const byPosition = (/** @type {Letter} */ a, /** @type {Letter} */ b) => a.partition - b.partition || a.offset - b.offset;
 
 /**
  * Returns the panel of a consumer's dead letters. It is hidden while none is open and it has nothing to report.
  * read gives what show takes: the first letters, or why there are none.
  * @param {string} topic
  * @param {string} consumer
+ * @param {Deletions} deletions
  * @param {() => Promise<void>} refresh loads the view again
  * @returns {{
  *   element: HTMLElement, read: (signal: AbortSignal) => Promise<Letters | "none" | "forbidden">,
- *   show: (letters: Letters, pushed: boolean) => void, close: () => void,
+ *   show: (letters: Letters, circumstances: Circumstances) => void, forgetQuotes: () => void, close: () => void,
  * }}
  */
-export function letters(topic, consumer, refresh) {
+export function letters(topic, consumer, deletions, refresh) {
   const at = path`/topics/${topic}/consumers/${consumer}/dead-letters`;
   /** @type {ReturnType<typeof setting<components["schemas"]["DeadLetterList"]>>} */
-  const readList = setting(at + query({ limit: shownLetters }));
-  const labelled = labeller(topic);
+  const readList = setting(at + query({ limit: shownLetters }), "inspect", topic);
+  const labelled = labeller(topic, deletions);
   let open = 0;
   /** @type {string | undefined} of the list that has counted the open letters */
   let cursor;
-  let pushed = false;
+  /** @type {Circumstances} */
+  let circumstances = { isAdmin: false, isPushed: false, isPaused: false, attempts: [] };
   let explained = ""; // what the advice was written for
   let stopped = false; // by the user, while all are resent
   /** @type {Labelled[]} the first open letters */
   let listed = [];
+  /** @type {Labelled[]} */
+  let closedLetters = [];
   /** @type {Labelled[]} those in the list, which differ while it is held */
   let shown = [];
+  /** @type {Set<string>} the letters that a finger has closed. They keep their rows, or the next row would slide under it */
+  const tapped = new Set();
+  /** @type {Map<string, Attempt>} the last failed resend of each record, by position */
+  const failedResends = new Map();
   /** @type {HTMLElement | null} the note in the row that the user has last closed */
   let lastResult = null;
   let isChangeRequested = false; // the user has just dismissed all, and the dialog has left the pointer on the list
@@ -61,16 +74,35 @@ export function letters(topic, consumer, refresh) {
   const stop = h("button", { type: "button", class: "small-button", hidden: true, onclick: close }, "Stop");
   const all = action("Resend all", report, resendAll);
   const buttons = h("div", { class: "buttons" }, stop, all, action("Dismiss all…", report, dismissAll));
-  const element = h("section", { class: "panel", "aria-label": "Dead letters", hidden: true },
-    h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons), about, retry, report, list, rest, hold.note);
+  const head = h("div", { class: "links panel-head" }, h("h2", null, "Dead letters ", total), buttons);
+  const element = h("section", { class: "panel", "aria-label": "Dead letters", hidden: true }, head, about, retry, report, list, rest, hold.note);
 
   // Says where the letters are, and how to retry them.
   function explain(/** @type {string} */ deadLetterTopic) {
-    const advice = pushed
-      ? "A resent record keeps its original id."
-      : "Fix the handler, and then copy the records to the consumer's own retry topic.";
-    replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", advice);
-    replace(retry, !pushed && retrySteps(topic, consumer));
+    const { isAdmin, isPushed, isPaused } = circumstances;
+    const subject = JSON.stringify([deadLetterTopic, isAdmin, isPushed, isPaused]);
+    if (subject === explained) {
+      return;
+    }
+
+    explained = subject;
+    const resendAdvice = isPaused ? "The push is paused. Resume it to resend them." : "A resent record keeps its original id.";
+    const advice = isPushed ? resendAdvice : "Fix the handler, and then copy the records to the consumer's own retry topic.";
+    replace(about, "These records could not be processed, and were copied to ", link(h("code", null, deadLetterTopic), "topics", deadLetterTopic), ". ", isAdmin && advice);
+    replace(retry, isAdmin && !isPushed && retrySteps(topic, consumer));
+  }
+
+  const mayResend = () => circumstances.isAdmin && circumstances.isPushed && !circumstances.isPaused;
+
+  function noteAttempt(/** @type {Attempt | null} */ attempt) {
+    if (attempt !== null && !wasAccepted(attempt) && attempt.at > (failedResends.get(position(attempt))?.at ?? "")) {
+      failedResends.set(position(attempt), attempt);
+    }
+  }
+
+  function failedResendOf(/** @type {Letter} */ letter) {
+    const attempt = failedResends.get(position(letter));
+    return attempt !== undefined && attempt.at > letter.at ? attempt : undefined;
   }
 
   function close() {
@@ -80,7 +112,21 @@ export function letters(topic, consumer, refresh) {
   function row(/** @type {Letter} */ letter) {
     return letterRow(topic, consumer, letter, {
       keepHeight: hold.keepHeight,
+      onAttempt: noteAttempt,
+      onPress(pressed) {
+        if (!hold.isTouched()) {
+          return;
+        }
+
+        tapped.add(keyOf(letter));
+        for (const part of [head, pressed]) { // both can lose their buttons
+          part.style.minHeight = `${part.getBoundingClientRect().height}px`;
+        }
+      },
       onResult(note, isClosed) {
+        if (!isClosed) {
+          tapped.delete(keyOf(letter));
+        }
         lastResult = isClosed && stop.hidden ? note : null; // it must not replace the report of "Resend all"
         return refresh();
       },
@@ -88,11 +134,12 @@ export function letters(topic, consumer, refresh) {
   }
 
   function drawRows() {
-    const isOutdated = listed.map(keyOf).join() !== shown.map(keyOf).join();
+    const wanted = [...listed, ...closedLetters.filter((letter) => tapped.has(keyOf(letter)))].sort(byPosition);
+    const isOutdated = wanted.map(keyOf).join() !== shown.map(keyOf).join();
     const isHeld = hold.keepsBack(isOutdated && open > 0 && !isChangeRequested);
-    const latest = new Map(listed.map((letter) => [keyOf(letter), letter]));
-    shown = isHeld ? shown.map((letter) => latest.get(keyOf(letter)) ?? letter) : listed;
-    rows(shown.map((letter) => ({ ...letter, isPushed: pushed })), keyOf);
+    const latest = new Map([...listed, ...closedLetters].map((letter) => [keyOf(letter), letter]));
+    shown = isHeld ? shown.map((letter) => latest.get(keyOf(letter)) ?? letter) : wanted;
+    rows(shown.map((letter) => ({ ...letter, mayResend: mayResend(), mayDismiss: circumstances.isAdmin, failedResend: failedResendOf(letter) })), keyOf);
 
     if (lastResult !== null && !list.contains(lastResult)) { // its row has gone
       replace(report, lastResult);
@@ -109,6 +156,7 @@ export function letters(topic, consumer, refresh) {
 
     const { dismissed } = await call("POST", `${at}/dismiss`, { all: true, until });
     replace(report, h("p", { class: "note" }, `${counted(dismissed, "dead letter was", "dead letters were")} dismissed.`));
+    tapped.clear();
     isChangeRequested = true;
     await refresh();
     isChangeRequested = false;
@@ -127,6 +175,7 @@ export function letters(topic, consumer, refresh) {
     stopped = stop.hidden = false;
     const tryOne = async (/** @type {Letter} */ letter) => {
       const resent = await resend(topic, consumer, letter, { ifOpen: true });
+      noteAttempt(resent.attempt);
       if (resent.result === "accepted") {
         accepted++;
       } else if (resent.closed) {
@@ -161,22 +210,35 @@ export function letters(topic, consumer, refresh) {
 
   return {
     element, close,
+    forgetQuotes: () => removeQuotes(report),
     async read(signal) {
       const now = await readList(signal);
-      return typeof now === "string" ? now : { ...now, items: await labelled(now.items, now.deadLetterTopic, signal) };
+      if (typeof now === "string") {
+        return now;
+      }
+
+      // The server no longer says whether the record of a closed letter was erased, so its label has to tell.
+      const openKeys = new Set(now.items.map(keyOf));
+      const labels = await labelled([...now.items, ...shown.filter((letter) => !openKeys.has(keyOf(letter)))], now.deadLetterTopic, signal);
+      const closed = labels.slice(now.items.length).map((letter) => (letter.isMissing ? { ...letter, erased: true } : letter));
+      return { ...now, items: labels.slice(0, now.items.length), closed };
     },
-    show(now, hasPush) {
-      [open, cursor, pushed, listed] = [now.open, now.cursor, hasPush, now.items];
+    show(now, latest) {
+      [open, cursor, listed, closedLetters, circumstances] = [now.open, now.cursor, now.items, now.closed, latest];
+      const positions = new Set(listed.map(position));
+      for (const attempt of latest.attempts.filter((a) => positions.has(position(a)))) {
+        noteAttempt(attempt);
+      }
       drawRows();
 
-      const none = open === 0 && now.complete;
+      const none = open === 0 && now.complete && shown.length === 0;
       element.hidden = none && report.childElementCount === 0;
       total.hidden = about.hidden = retry.hidden = none;
-      buttons.hidden = list.hidden = open === 0;
-      all.hidden = !pushed || (open === listed.length && !listed.some(hasRecord));
+      list.hidden = shown.length === 0;
+      buttons.hidden = open === 0 || !latest.isAdmin;
+      all.hidden = !mayResend() || (open === listed.length && !listed.some(hasRecord));
       setText(total, `${now.complete ? "" : "at least "}${count(open)} open`);
-      if (now.deadLetterTopic !== null && explained !== `${now.deadLetterTopic} ${pushed}`) {
-        explained = `${now.deadLetterTopic} ${pushed}`;
+      if (now.deadLetterTopic !== null) {
         explain(now.deadLetterTopic);
       }
       setText(rest, [

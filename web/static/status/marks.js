@@ -6,7 +6,7 @@
 import { get, path, query } from "./api.js";
 import { h, keyed, replace, setText } from "./dom.js";
 import { counted } from "./format.js";
-import { isAdmin, serverCan } from "./settings.js";
+import { hasScope, serverCan } from "./permissions.js";
 import { describe } from "./story.js";
 import { link } from "./view.js";
 
@@ -20,7 +20,7 @@ const longestNames = 24; // characters in a tag, which has to fit on a phone
 /**
  * Returns a note that names the consumers with open letters, and keeps the marks in a list of records up to date.
  *
- * A mark comes from the record's story, not from the list of letters. The story needs no scope admin, and it leaves out
+ * A mark comes from the record's story, not from the list of letters. The story needs only the scope consume, and it leaves out
  * a letter whose offset has come to mean another record, as in a copy of the topic. Outside a search, nothing is
  * requested while the server's findings name no open letter.
  *
@@ -48,7 +48,7 @@ export function letterMarks(topic, list) {
       update: (/** @type {Finding} */ now) => setText(sentence, now.sentence),
     };
   });
-  const unmarked = h("p", { hidden: true }, "Without the admin scope, the dead letters of other callers' workers are not marked below.");
+  const unmarked = h("p", { hidden: true }, "Without the inspect or admin scope, the dead letters of other callers' workers are not marked below.");
   const element = h("div", { class: "note wait small part", id: "records-letters", hidden: true }, lines, unmarked);
 
   /** Fills the mark of one record, and reports whether the topic has consumers. counts are the numbers of open letters. */
@@ -57,13 +57,13 @@ export function letterMarks(topic, list) {
     /** @type {components["schemas"]["Story"]} */
     const story = await get(path`/topics/${topic}/story` + query({ partition, offset, brief: true }), signal);
     const { consumers } = story;
-    unmarked.hidden = open.every((f) => consumers.some((c) => c.name === f.consumer)) || await isAdmin(topic, signal);
+    unmarked.hidden = open.every((f) => consumers.some((c) => c.name === f.consumer)) || await hasScope("inspect", topic);
     if (!searching) {
       replace(mark, consumers.some((c) => c.state === "dead-letter") && h("span", { class: "tag wait" }, "dead letter"));
     } else if (consumers.length > 0) {
       replace(mark, tags(story));
     } else {
-      replace(mark, remark("no consumer to show")); // only an admin sees all workers
+      replace(mark, remark("no consumer to show")); // the token may not see all workers
     }
     const waits = searching && consumers.some((c) => c.state === "waiting" || c.state === "failing");
     checked.set(mark, { counts, until: performance.now() + (waits ? keptWhileWaiting : keptFor) });

@@ -2,13 +2,15 @@
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @import { Selection } from "./conditions.js" */
+/** @import { Deletions } from "./deletions.js" */
 /** @import { Part } from "./search.js" */
 /** @typedef {components["schemas"]["TopicRecord"]} Match */
-/** @typedef {{partition: number, first: number, next: number, end: number, unread: number}} Stretch
- *   the offsets to search, how far the search is, and how many of them the server has not let it read */
+/** @typedef {{partition: number, first: number, next: number, end: number, records: number, unread: number}} Stretch
+ *   the offsets to search, how far the search is, how many of them have a record, and how many the server has not let it read */
 
 import { get, Problem, path, query } from "./api.js";
 import { isTextOnly } from "./conditions.js";
+import { readPartitions, recordCount } from "./deletions.js";
 import { h, replace, setText } from "./dom.js";
 import { count, counted } from "./format.js";
 import { recordList } from "./records.js";
@@ -22,12 +24,13 @@ const matchesAtOnce = 100; // then the search pauses, or a common word would fil
  * @param {string} topic
  * @param {string | undefined} partition undefined: all of them
  * @param {Selection} selection
+ * @param {Deletions} deletions
  * @param {(isEmpty: boolean) => void} listed is called when the list may have new rows. isEmpty: nothing matches at all
  * @returns {Part}
  */
-export function matches(topic, partition, selection, listed) {
+export function matches(topic, partition, selection, deletions, listed) {
   /** @type {Match[]} */
-  const found = [];
+  let found = [];
   /** @type {Stretch[] | undefined} */
   let stretches;
   /** @type {AbortController | null} null while the search is not running */
@@ -42,8 +45,8 @@ export function matches(topic, partition, selection, listed) {
 
   function show() {
     const sum = (/** @type {(s: Stretch) => number} */ of) => (stretches ?? []).reduce((n, s) => n + of(s), 0);
-    const [searched, total] = [sum((s) => s.next - s.first), sum((s) => s.end - s.first)];
-    const done = stretches !== undefined && searched === total;
+    const [searched, total] = [sum((s) => Math.min(s.next - s.first, s.records)), sum((s) => s.records)];
+    const done = stretches?.every((s) => s.next >= s.end) ?? false;
     setText(words, summary(searched - sum((s) => s.unread), total, done));
     words.ariaBusy = String(running !== null); // so that a screen reader says only the result
     setText(button, running === null ? "Continue" : "Stop");
@@ -60,7 +63,7 @@ export function matches(topic, partition, selection, listed) {
     if (stretches === undefined) {
       return running === null ? "Nothing was searched." : "Searching…";
     }
-    if (searched < total) {
+    if (!done || searched < total) {
       const part = `${sofar} in ${count(searched)} of ${records}.`;
       return done ? `${part} The remaining records cannot be read yet, for example because a transaction is open.` : `${running === null ? "Stopped" : "Searching"}: ${part}`;
     }
@@ -81,7 +84,10 @@ export function matches(topic, partition, selection, listed) {
       stretches ??= await stretchesOf(topic, partition, signal);
       for (const stretch of stretches) {
         while (stretch.next < stretch.end && found.length < wanted) {
-          found.push(...await readOn(topic, stretch, selection, wanted - found.length, signal));
+          const finishRead = deletions.beginRead();
+          const records = await readOn(topic, stretch, selection, wanted - found.length, signal);
+          finishRead(records);
+          found.push(...records);
           show();
         }
       }
@@ -97,6 +103,13 @@ export function matches(topic, partition, selection, listed) {
   run();
   return {
     element: h("div", { class: "part" }, h("div", { class: "search-state" }, words, bar, button), trouble, list.element),
+    async dropDeleted(signal) {
+      const deleted = await deletions.findDeleted(found, signal);
+      if (deleted.size > 0) {
+        found = found.filter((r) => !deleted.has(r));
+        show();
+      }
+    },
     close() {
       isClosed = true;
       running?.abort();
@@ -113,13 +126,8 @@ export function matches(topic, partition, selection, listed) {
  */
 async function stretchesOf(topic, partition, signal) {
   /** @type {components["schemas"]["Partition"][]} */
-  const all = partition === undefined ? [] : [await get(path`/topics/${topic}/partitions/${partition}`, signal)];
-  for (let pageToken = ""; partition === undefined && pageToken !== null;) {
-    const page = await get(path`/topics/${topic}/partitions` + query({ limit: 1000, pageToken }), signal);
-    all.push(...page.items);
-    pageToken = page.nextPageToken;
-  }
-  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, unread: 0 }));
+  const all = partition === undefined ? await readPartitions(topic, signal) : [await get(path`/topics/${topic}/partitions/${partition}`, signal)];
+  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, records: recordCount(p), unread: 0 }));
 }
 
 /**

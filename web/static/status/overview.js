@@ -59,6 +59,12 @@ export function attention(status) {
   return status.findings.filter((f) => !aboutServer(f) && f.level === "attention" && !seen.has(nameOf(f)));
 }
 
+/** The gravest finding that is open, unless it has been marked as seen. The server lists the gravest first. */
+export function gravest(status) {
+  const open = attention(status);
+  return status.findings.find((f) => (aboutServer(f) && f.level !== "over") || open.includes(f));
+}
+
 // Returns links to what a finding is about.
 function places(f) {
   if (f.pid !== undefined) {
@@ -159,26 +165,29 @@ export function overview({ refresh }) {
   return {
     ...v,
     show(status, history) {
-      const e = history.last;
-      figures.hidden = false;
-      const quiet = e.totals.appends + e.totals.duplicates === 0;
-      first.hidden = first.dataset.topics !== "none" || !quiet;
-      lanes.element.hidden = quiet && e.totals.refused === 0;
-      const now = attention(status);
-      const server = status.findings.filter((f) => aboutServer(f) && f.level !== "over" && (f.sentence !== status.sentence || f.code in headlines)); // that is at the top of the page
+      const e = status.isPartial ? null : history.last;
+      figures.hidden = e === null;
+      const quiet = e === null || e.totals.appends + e.totals.duplicates === 0;
+      first.hidden = first.dataset.topics !== "none" || !quiet || e === null;
+      lanes.element.hidden = e === null || (quiet && e.totals.refused === 0);
+      const [now, top] = [attention(status), gravest(status)];
+      const server = status.findings.filter((f) => aboutServer(f) && f.level !== "over" && (f !== top || f.sentence !== status.sentence || f.code in headlines)); // that is at the top of the page
       needed.hidden = now.length + server.length === 0;
-      urgent.show(similar.select([...server, ...now]));
+      urgent.show(similar.select(status.findings.filter((f) => server.includes(f) || now.includes(f))));
       unlistedProducers.show(status);
       unlisted.hidden = status.delivery?.unlistedFindings === undefined;
       setText(unlisted, `Not listed: ${counted(status.delivery?.unlistedFindings ?? 0, "older finding")} about pushes and consumers.`);
       const rest = status.findings.filter((f) => (f.level === "over" || !aboutServer(f)) && !now.includes(f));
-      const all = [...usual(history), ...rest];
+      const all = [...(e === null ? [] : usual(history)), ...rest];
       odd.hidden = all.length === 0 && (quiet || !needed.hidden || status.delivery?.behind > 0); // "Nothing now" would deny the panels above
       others.show(all.slice(0, limit));
       more.hidden = all.length <= limit;
       setText(more, `Show all ${count(all.length)}`);
       calm.hidden = all.length > 0;
       delivery.show(status);
+      if (e === null) {
+        return;
+      }
       lanes.show(history);
       state.set({
         "Data size": e.store.recordBytes === undefined ? "unknown" : bytes(e.store.recordBytes),

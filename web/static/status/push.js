@@ -1,6 +1,7 @@
 // The push of a consumer: its settings, what holds it up, the last attempts, and pause and resume.
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
+/** @import { Deletions } from "./deletions.js" */
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {{open: number, complete: boolean}} Letters */
@@ -12,10 +13,11 @@ import { aboutTarget } from "./delivery.js";
 import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count, counted, duration, moment, position, until } from "./format.js";
 import { labeller } from "./labels.js";
+import { needsScope } from "./permissions.js";
 import { singlePress } from "./press.js";
 import { localTimes, setAdvice } from "./prose.js";
 import { accepted, outcome } from "./resend.js";
-import { needsAdmin, setting } from "./settings.js";
+import { setting } from "./settings.js";
 import { address, pastFailure, table } from "./view.js";
 
 const shownPartitions = 5; // of those that fail
@@ -23,16 +25,20 @@ const shownPartitions = 5; // of those that fail
 const attemptKey = (/** @type {components["schemas"]["PushAttempt"]} */ a) => `${a.at} ${a.partition} ${a.offset}`;
 
 /**
- * Returns the panel of a consumer's push. It is hidden while there is none.
+ * Returns the panel of a consumer's push. It is hidden while there is none. read gives what load takes.
  * @param {string} topic
  * @param {string} consumer
+ * @param {Deletions} deletions
  * @param {() => void} refresh loads the view again, and drops the answers that are under way
- * @returns {{element: HTMLElement, load: (signal: AbortSignal, letters: Letters | null) => Promise<void>, show: (findings: Finding[]) => void}}
+ * @returns {{
+ *   element: HTMLElement, read: (signal: AbortSignal) => Promise<Push | "none" | "forbidden">,
+ *   load: (now: Push | "none" | "forbidden", letters: Letters | null, signal: AbortSignal) => Promise<void>, show: (findings: Finding[]) => void,
+ * }}
  */
-export function push(topic, consumer, refresh) {
+export function push(topic, consumer, deletions, refresh) {
   const at = path`/topics/${topic}/consumers/${consumer}/push`;
   /** @type {ReturnType<typeof setting<Push>>} */
-  const read = setting(at);
+  const read = setting(at, "admin", topic);
   /** @type {Finding[]} */
   let findings = [];
   let paused = false;
@@ -48,8 +54,8 @@ export function push(topic, consumer, refresh) {
   const showNotes = keyed(notes, () => obstacleNote(topic));
   const attempts = attemptTable(topic);
   const attemptsHead = h("h3", { hidden: true }, "Recent attempts");
-  const labelled = labeller(topic);
-  const hint = needsAdmin("To show a push and dead letters, and to move positions, the page");
+  const labelled = labeller(topic, deletions);
+  const hint = needsScope("admin", "To show a push, to resend or dismiss dead letters, and to move positions, the page");
   const section = h("section", { class: "panel", "aria-label": "Push" },
     h("div", { class: "links panel-head" }, h("h2", null, "Push ", state), h("div", { class: "links" }, retry, pause)), trouble, notes,
     h("p", null, "The server posts each record to a URL at ", target, ". The URL's path is not shown, because it may hold a secret."), filter,
@@ -67,12 +73,11 @@ export function push(topic, consumer, refresh) {
   }
 
   return {
-    element,
+    element, read,
     show(own) {
       findings = own;
     },
-    async load(signal, letters) {
-      const now = await read(signal);
+    async load(now, letters, signal) {
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
       section.hidden = typeof now === "string";

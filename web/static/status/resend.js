@@ -90,6 +90,17 @@ export function recordSubject(record) {
 }
 
 /**
+ * Removes from the notes in an element what may come from an erased record: its name, and the target's answer.
+ * @param {HTMLElement} element
+ * @returns {void}
+ */
+export function removeQuotes(element) {
+  for (const quote of element.querySelectorAll(".note [translate=no]")) {
+    quote.remove();
+  }
+}
+
+/**
  * Returns a note that says what came of a resend.
  * @param {Position & {name?: string}} record
  * @param {Resent} resent

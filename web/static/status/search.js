@@ -1,9 +1,11 @@
 // The panel with the records of a topic or partition: the newest ones, or those that its search box selects.
 
+/** @import { Partition } from "./deletions.js" */
 /** @import { Finding } from "./push.js" */
-/** @typedef {{element: HTMLElement, close: () => void}} Part */
+/** @typedef {{element: HTMLElement, dropDeleted: (signal: AbortSignal) => Promise<void>, close: () => void}} Part */
 
 import { describeSearch, isTextOnly, parseSearch, quote } from "./conditions.js";
+import { Deletions } from "./deletions.js";
 import { h, replace } from "./dom.js";
 import { exportLinks } from "./exports.js";
 import { namedRecord } from "./lookup.js";
@@ -15,12 +17,15 @@ const typingPause = 400; // ms after the last key until a search begins
 
 /**
  * Returns the panel. The text of its search is kept in the URL's fragment, as in #/topics/orders?q=anna, so that a
- * search can be reloaded and passed on. The view calls load regularly with the topic's id, and show with the server's
- * findings.
+ * search can be reloaded and passed on. The view calls load regularly with the topic's id and partitions, and show with
+ * the server's findings.
  * @param {string} topic
  * @param {string | undefined} partition undefined: the whole topic
  * @param {() => void} refresh loads the view again
- * @returns {Part & {load: (signal: AbortSignal, topicID: string) => Promise<void>, show: (findings: Finding[]) => void}}
+ * @returns {{
+ *   element: HTMLElement, load: (signal: AbortSignal, topicID: string, partitions: Partition[]) => Promise<void>,
+ *   show: (findings: Finding[]) => void, close: () => void,
+ * }}
  */
 export function recordPanel(topic, partition, refresh) {
   const whole = partition === undefined;
@@ -43,6 +48,7 @@ export function recordPanel(topic, partition, refresh) {
   const results = h("div", { id: "search-results" });
   const understood = h("div", { class: "part", id: "search-understood", role: "status" });
   const marks = letterMarks(topic, results);
+  const deletions = new Deletions(topic);
   let typing = 0;
   let searching = false;
   /** @type {Part | undefined} */
@@ -55,7 +61,7 @@ export function recordPanel(topic, partition, refresh) {
     searching = mistake === undefined && selection !== null;
     shown?.close();
     if (mistake === undefined) {
-      shown = selection === null ? newest(topic, partition) : matches(topic, partition, selection, onMatches);
+      shown = selection === null ? newest(topic, partition, deletions) : matches(topic, partition, selection, deletions, onMatches);
       replace(understood, selection && [describeSearch(selection), !isTextOnly(selection) && textInstead()]);
     } else {
       shown = undefined;
@@ -105,13 +111,14 @@ export function recordPanel(topic, partition, refresh) {
       h("form", { class: "search", role: "search", "aria-label": "Records", onsubmit }, box, h("button", null, "Search")),
       hint(whole), marks.element, understood, named.element, results),
     show: marks.show,
-    async load(signal, topicID) {
+    async load(signal, topicID, partitions) {
+      deletions.update(partitions);
       const wasRecreated = shownTopicID !== undefined && topicID !== shownTopicID;
       shownTopicID = topicID;
       if (wasRecreated) {
         search();
       }
-      await Promise.all([links?.load(signal), named.load(signal), marks.load(signal, searching)]);
+      await Promise.all([shown?.dropDeleted(signal), links?.load(signal), named.load(signal), marks.load(signal, searching)]);
     },
     close() {
       clearTimeout(typing);

@@ -90,7 +90,7 @@ function replaySentence(nextOffset, latest) {
  * @param {string} topic
  * @param {string} partition
  * @param {() => void} refresh loads the view again
- * @returns {{element: HTMLElement, show: (state: components["schemas"]["Partition"], snapshots: Snapshot[] | null) => void}}
+ * @returns {{element: HTMLElement, show: (state: components["schemas"]["Partition"], snapshots: Snapshot[] | null, isAdmin: boolean) => void}}
  */
 export function segmentPanel(topic, partition, refresh) {
   const strip = h("div", { class: "strip", role: "group" });
@@ -109,9 +109,10 @@ export function segmentPanel(topic, partition, refresh) {
     h("div", { class: "links panel-head" }, h("h2", null, "Segments and snapshots"), take), report, drawing, replay);
   return {
     element,
-    show({ segments, nextOffset }, snapshots) {
+    show({ segments, nextOffset }, snapshots, isAdmin) {
       element.hidden = false;
-      drawing.hidden = take.hidden = snapshots === null;
+      drawing.hidden = snapshots === null;
+      take.hidden = snapshots === null || !isAdmin;
       if (snapshots === null) {
         setText(replay, gatewayHasNone);
         return;

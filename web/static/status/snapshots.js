@@ -13,6 +13,7 @@ import { facts, h, keyed, replace } from "./dom.js";
 import { ago, bytes, count, counted, dateTime, moment } from "./format.js";
 import { pager } from "./pager.js";
 import { partitionName } from "./partition-lines.js";
+import { hasScope } from "./permissions.js";
 import { sequenceBlocks } from "./producers.js";
 import { compareNames, link, panel, searchBox, table, view } from "./view.js";
 
@@ -83,6 +84,7 @@ export function snapshots(topic) {
       const text = search.value.trim().toLowerCase();
       const read = (/** @type {string} */ pageToken) => readMatching(topic, text, pageToken, signal);
       const page = await ifSupported(sortedPage(read, pages.cursor()));
+      take.hidden = !await hasScope("admin", topic);
       latest.hidden = page === null;
       unsupported.hidden = page !== null;
       if (page !== null) {
@@ -175,6 +177,10 @@ export function snapshot(topic, partition, offset) {
     replace(result, h("p", { class: "note" }, "Comparing the snapshot with the log…"));
     replace(result, await call("POST", `${at}/verify`).then(verificationNote, unverifiableNote));
   });
+  const verification = h("section", { class: "panel", "aria-label": "Verification" },
+    h("div", { class: "links panel-head" }, h("h2", null, "Verification"), verify),
+    h("p", { class: "muted" }, "The server can rebuild this state from the log, and compare it with the snapshot. That changes nothing."), result);
+  let takenAt = "";
   const lines = h("ul", { class: "lines" });
   const showLines = keyed(lines, savedProducer);
   const explanation = h("p", { class: "muted" }, "The sequence numbers of each producer's last batches, and the number that the server expected next.");
@@ -184,12 +190,11 @@ export function snapshot(topic, partition, offset) {
     h("section", { class: "panel", "aria-label": "About the snapshot" },
       h("p", { class: "muted" }, "This is what the server knew about the producers of ", link(h("code", null, `${topic}/${partition}`), "topics", topic, partition),
         ` when the partition's next offset was ${shownOffset}.`), about.element),
-    h("section", { class: "panel", "aria-label": "Verification" }, h("div", { class: "links panel-head" }, h("h2", null, "Verification"), verify),
-      h("p", { class: "muted" }, "The server can rebuild this state from the log, and compare it with the snapshot. That changes nothing."), result),
+    verification,
     panel("Producers", explanation, lines, none, pages.element));
   const unsupported = h("p", { class: "note", hidden: true }, gatewayHasNone);
   const v = view({
-    title: `Snapshot of ${topic}/${partition} at offset ${shownOffset}`, above: [link("Snapshots", "snapshots"), link(topic, "snapshots", topic)], seconds: 10, isAboutTopic: true,
+    title: `Snapshot of ${topic}/${partition} at offset ${shownOffset}`, above: [link("Snapshots", "snapshots"), link(topic, "snapshots", topic)], seconds: 5, isAboutTopic: true,
     async load(/** @type {AbortSignal} */ signal) {
       /** @type {components["schemas"]["SnapshotDetail"] | null} */
       const s = await ifSupported(get(at + query({ limit: rowsPerPage, pageToken: pages.cursor() }), signal));
@@ -197,7 +202,13 @@ export function snapshot(topic, partition, offset) {
       if (s === null) {
         return;
       }
+      if (s.createdAt !== takenAt) { // the result was about an earlier snapshot at this offset
+        takenAt = s.createdAt;
+        replace(result);
+      }
+
       const names = await producerNames(partitionAt, signal);
+      verification.hidden = !await hasScope("admin", topic);
       about.set({ Producers: count(s.producers), Taken: moment(s.createdAt), Reason: reasonOf(s), Size: bytes(s.bytes), Checksum: s.crc });
       showLines(s.items.map((p) => ({ ...p, name: names.get(p.pid) })), (/** @type {SavedProducer} */ p) => `${p.pid} ${s.crc}`);
       none.hidden = s.items.length > 0;

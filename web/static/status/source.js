@@ -8,8 +8,9 @@
 import { path, root } from "./api.js";
 import { facts, h, keyed, setText } from "./dom.js";
 import { ago, bytes, count, dateTime, duration } from "./format.js";
+import { needsScope } from "./permissions.js";
 import { localTimes } from "./prose.js";
-import { needsAdmin, setting } from "./settings.js";
+import { setting } from "./settings.js";
 import { panel } from "./view.js";
 
 /**
@@ -19,12 +20,12 @@ import { panel } from "./view.js";
  */
 export function source(topic) {
   /** @type {ReturnType<typeof setting<Source>>} */
-  const read = setting(path`/topics/${topic}/source`);
+  const read = setting(path`/topics/${topic}/source`, "admin", topic);
   const about = facts(["Preset", "Secrets", "Maximum body size", "Event id", "Event id retention", "Record key"]);
   const address = h("code");
   const settings = h("div", { class: "part" }, about.element, h("p", { class: "muted small" }, "The sender posts to ", address, "."));
   const refused = refusals();
-  const hint = needsAdmin("To see whether this topic has a source, the page");
+  const hint = needsScope("admin", "To see whether this topic has a source, the page");
   const away = outages();
   const element = panel("Source", settings, hint, away.element, refused.element);
   element.hidden = true;

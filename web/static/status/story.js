@@ -9,9 +9,9 @@ import { call, get, getRecords, path, query } from "./api.js";
 import { h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { eventName, eventType } from "./events.js";
 import { count, counted, dateTime } from "./format.js";
+import { hasScope, needsScope, serverCan } from "./permissions.js";
 import { record } from "./records.js";
 import { accepted, outcome, resend, resendNote } from "./resend.js";
-import { isAdmin, needsAdmin, serverCan } from "./settings.js";
 import { link, view } from "./view.js";
 
 /**
@@ -61,12 +61,13 @@ export function story(topic, position, name, changed) {
   const list = h("ul", { class: "cases", "aria-label": "Consumers of this record" });
   const rows = keyed(list, row);
   const nobody = h("p", { class: "muted none" });
-  const hint = needsAdmin("To show other callers' workers, responses from push targets, and the Resend and Erase buttons, the page");
+  const hint = needsScope("admin", "To show responses from push targets, and the Resend and Erase buttons, the page");
+  const workersHint = needsScope("inspect", "To show other callers' workers, the page");
   const foot = h("div", { class: "story-foot" },
     h("p", { class: "muted small" }, "Erasing permanently removes this record's key, value and headers."), action("Erase…", report, erase));
   const element = h("section", { class: "part story", "aria-label": "Story", hidden: true },
     h("p", { class: "story-head" }, name, arrival, link(h("code", null, `${topic}/${partition}`), "topics", topic, partition), ". ", deleted),
-    list, nobody, report, hint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
+    list, nobody, report, hint, workersHint, h("div", { class: "record-table" }, content), foot); // a long payload must not push the buttons out of sight
 
   function row(/** @type {Reader} */ { name: consumer }) {
     const [state, sentence, related, answerLabel, answer] = [h("span"), h("span"), h("span"), h("span"), h("samp")];
@@ -106,7 +107,7 @@ export function story(topic, position, name, changed) {
 
         // The server can send a trimmed record from its dead letter.
         const isGone = now.erased || (!now.stored && (now.letter === null || now.letter.erased === true));
-        again.hidden = !admin || !now.push || now.filtered || isGone || ["waiting", "failing"].includes(now.state);
+        again.hidden = !admin || !now.push || now.paused || now.filtered || isGone || ["waiting", "failing"].includes(now.state);
       },
     };
   }
@@ -133,7 +134,8 @@ export function story(topic, position, name, changed) {
   async function load(/** @type {AbortSignal} */ signal) {
     /** @type {Story} */
     const now = await get(path`/topics/${topic}/story` + query(position), signal);
-    admin = await isAdmin(topic, signal);
+    admin = await hasScope("admin", topic);
+    const seesAll = await hasScope("inspect", topic);
     const isAnotherRecord = now.appendedAt !== appendedAt; // as in a new topic of the same name
     appendedAt = now.appendedAt;
     if (!now.stored || isAnotherRecord) {
@@ -162,9 +164,10 @@ export function story(topic, position, name, changed) {
     list.hidden = now.consumers.length === 0;
     const hidden = now.hiddenConsumers ?? 0;
     setText(nobody, hidden > 0 ? `${counted(hidden, "consumer of another caller is", "consumers of other callers are")} not shown.`
-      : admin ? "No push or consumer reads this topic." : "No push reads this topic.");
+      : seesAll ? "No push or consumer reads this topic." : "No push reads this topic.");
     nobody.hidden = now.consumers.length > 0 && hidden === 0;
     hint.hidden = admin;
+    workersHint.hidden = hidden === 0;
     element.hidden = false;
     return event;
   }
@@ -179,7 +182,7 @@ export function story(topic, position, name, changed) {
  * @returns {{word: string, tone: string, sentence: string}}
  */
 export function describe(reader, erased) {
-  const { state, push, filtered, attempt, letter } = reader;
+  const { state, paused, attempt, letter } = reader;
   const delivered = attempt !== null && accepted(attempt);
   const last = attempt === null ? "" : ` ${delivered ? "Delivered" : "Last attempt"} on ${dateTime(attempt.at)} (${outcome(attempt)}).`;
   const givenUp = letter === null ? "" : `Became a dead letter on ${dateTime(letter.at)} (${letter.error}).`;
@@ -188,9 +191,9 @@ export function describe(reader, erased) {
     case "failing":
       return says("wait", `The push keeps retrying.${last}`);
     case "dead-letter":
-      return says("wait", attempt !== null && letter !== null && attempt.at > letter.at ? givenUp + last : givenUp);
+      return says("wait", [givenUp, attempt !== null && letter !== null && attempt.at > letter.at && last, paused && " The push is paused."].filter(Boolean).join(""));
     case "waiting":
-      return says("", filtered ? "The push will skip it, because of its filter." : `The ${push ? "push" : "consumer"} has not processed it yet.`);
+      return says(...waiting(reader));
     case "unknown":
       return says("", erased ? `The record was erased, and the server does not know whether it was delivered.${last}` : "The outcome is unknown. The server may not have read all dead letters, or this record's dead letter may have been deleted.");
     case "resent":
@@ -203,6 +206,24 @@ export function describe(reader, erased) {
     default:
       return says(...passed(reader, last, delivered));
   }
+}
+
+/**
+ * Returns the tone and the sentence for a record that a consumer has not finished.
+ * @param {Reader} reader
+ * @returns {[string, string]}
+ */
+function waiting({ push, filtered, paused, noWorker }) {
+  if (filtered) {
+    return ["", "The push will skip it, because of its filter."];
+  }
+  if (paused) {
+    return ["wait", "The push is paused, so the record waits until it is resumed."];
+  }
+  if (noWorker) {
+    return ["wait", "The consumer has no worker, so the record waits until one runs."];
+  }
+  return ["", `The ${push ? "push" : "consumer"} has not processed it yet.`];
 }
 
 /**

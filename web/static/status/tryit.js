@@ -4,11 +4,12 @@
 import { call, get, path, query, send } from "./api.js";
 import { h, replace, setText } from "./dom.js";
 import { counted } from "./format.js";
+import { hasScope, hiddenWithToken, needsScope, serverCan } from "./permissions.js";
 import { singlePress } from "./press.js";
-import { serverCan } from "./settings.js";
 import { exchangeCard, outcomeOf, requestLines } from "./try-messages.js";
 import { pastFailure, view } from "./view.js";
 
+const topicPrefix = "try-it-";
 const topicLifeMs = 10 * 60_000; // in case the page is closed before it has deleted the topic
 
 // A step is a request. Its body is a function, because the producer id is not known before a run.
@@ -90,7 +91,7 @@ export function tryIt() {
     if (buttons[0].ariaDisabled === "true") {
       return;
     }
-    const topic = path`/topics/${`try-it-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`}`;
+    const topic = path`/topics/${`${topicPrefix}${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`}`;
     const some = records.value.split("\n").filter((line) => line !== "");
     buttons.forEach((b) => { b.ariaDisabled = "true"; });
     replace(answers);
@@ -108,12 +109,17 @@ export function tryIt() {
     buttons.forEach((b) => { b.ariaDisabled = null; });
   }
 
-  return view({ title: "Try it" },
+  const hint = needsScope("admin", "The examples create a temporary topic, which");
+  const examples = hiddenWithToken(
     h("section", { class: "panel try" }, h("p", { class: "muted" }, "These examples send real requests to a temporary topic. Your other topics are not affected."),
       h("label", null, "Records, one per line", records),
       h("p", null, "A single record carries an ", h("code", null, "Idempotency-Key"), ". These examples send the first line."),
       h("div", { class: "links" }, buttons.slice(0, withKeys.length)),
       h("p", null, "A producer gives each of its records a sequence number. These examples send all lines as a batch."),
-      h("div", { class: "links" }, buttons.slice(withKeys.length))),
-    status, answers);
+      h("div", { class: "links" }, buttons.slice(withKeys.length))));
+  async function load() {
+    hint.hidden = await hasScope("admin", topicPrefix);
+    examples.hidden = !hint.hidden;
+  }
+  return view({ title: "Try it", load }, hint, examples, status, answers);
 }

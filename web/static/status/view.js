@@ -8,14 +8,14 @@ import { setName, wrappableName } from "./names.js";
 import { serverNow } from "./server-clock.js";
 import { savedField, savedState, saveState } from "./view-state.js";
 
-const goneCodes = ["unknown-topic", "unknown-partition", "unknown-consumer"];
+const goneCodes = ["unknown-topic", "unknown-partition", "unknown-consumer", "unknown-snapshot", "unknown-producer-id"];
 
 /**
  * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
  * seconds, and on refresh(), and shows its error. above are the links of the breadcrumbs.
  *
  * Sentences such as "There is no topic yet" have the class none. They are hidden unless the last load has succeeded.
- * With isAboutTopic, the view shows only the error once its topic, partition or consumer is gone.
+ * With isAboutTopic, the view shows only the error once its topic, partition, consumer, snapshot or producer is gone.
  */
 export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2, isAboutTopic = false }, ...content) {
   const trouble = h("div");

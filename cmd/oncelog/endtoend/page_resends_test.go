@@ -1,0 +1,78 @@
+package endtoend
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/chromedp/chromedp"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageReloadLetsAResendFinish(t *testing.T) {
+	g, p, target := openDeadLetters(t, 2)
+	p.clickButton(letterRow(0), "Resend")
+	target.awaitResends("0")
+
+	p.do(chromedp.Reload())
+	p.waitForText("#letters-open", "2 open")
+	target.respond(http.StatusOK)
+
+	p.waitForText(`[aria-label="attempts"]`, "Delivered (200)")
+	p.wantNoMainText("the push was stopped")
+	g.awaitOpenDeadLetters("payments", 1)
+}
+
+func TestPageShowsTheErrorsOfAFailedResendAll(t *testing.T) {
+	_, p, target := openDeadLetters(t, 2)
+	target.respond(http.StatusBadRequest)
+	p.clickButton(letterRow(0), "Resend")
+	p.waitForText(letterRow(0), "has failed again (400)")
+	wantNewErrors := func() {
+		t.Helper()
+		for row := range 2 {
+			p.waitForText(letterRow(row), "HTTP 409, when it was resent")
+			p.waitForText(letterRow(row)+" samp", "Conflict")
+		}
+		p.waitUntil(`!/\b(400|422)\b|no such customer/.test(document.querySelector(".cases").textContent)`)
+	}
+
+	target.respond(http.StatusConflict, http.StatusConflict)
+	p.clickButton("main", "Resend all")
+	wantNewErrors()
+
+	p.do(chromedp.Reload())
+	wantNewErrors()
+}
+
+func TestPageOffersNoResendWhileAPushIsPaused(t *testing.T) {
+	g, p, _ := openDeadLetters(t, 1)
+	const letters, shop = `[aria-label="Dead letters"]`, `[data-consumer="shop"]`
+	g.oncelog("push", "pause", "payments", "shop")
+	p.waitForText(letters, "The push is paused. Resume it")
+	p.wantButtons(letters, "Dismiss all…", "Dismiss")
+
+	eval[string](p, `location.hash = "#/story/payments/0/0"`)
+	p.waitForText(shop, "The push is paused.")
+	p.wantButtons(shop)
+
+	g.oncelog("push", "resume", "payments", "shop")
+	p.wantButtons(shop, "Resend")
+}
+
+func TestPageSaysWhyARecordWaits(t *testing.T) {
+	g, p, _ := openDeadLetters(t, 1)
+	g.oncelog("push", "pause", "payments", "shop")
+	_, err := g.client.CommitPosition(t.Context(), "payments", "billing", 0, openapi.CommitRequest{NextOffset: 0})
+	must(t, err)
+	g.appendEvents("payments", 1)
+
+	eval[string](p, `location.hash = "#/story/payments/0/1"`)
+	p.waitForText(`[data-consumer="shop"]`, "The push is paused, so the record waits")
+	p.waitForText(`[data-consumer="billing"]`, "The consumer has no worker")
+	g.wantOutputContains(0, "story payments --partition 0 --offset 1", "the push is paused", "the consumer has no worker")
+
+	_, err = g.client.Claim(t.Context(), "payments", "billing", openapi.ClaimRequest{Member: "m"})
+	must(t, err)
+	p.waitForText(`[data-consumer="billing"]`, "The consumer has not processed it yet.")
+}
