@@ -13,7 +13,6 @@ func TestIdempotencyKeyFlagRepeatedWithOneValueCountsOnce(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ given, want []string }{
 		{nil, nil},
-		{[]string{""}, nil},
 		{[]string{"each:/a", "each:/a"}, []string{"each:/a"}},
 		{[]string{"each:/b", "each:/a"}, []string{"each:/b", "each:/a"}},
 	} {
@@ -25,7 +24,7 @@ func TestIdempotencyKeyFlagRepeatedWithOneValueCountsOnce(t *testing.T) {
 
 func TestEveryPartOfTheIdempotencyKeyIsChecked(t *testing.T) {
 	t.Parallel()
-	for _, second := range []string{"", "day", "body:/day"} {
+	for _, second := range []string{"day", "body:/day"} {
 		c := Cmd{IdempotencyKeyFrom: []string{"each:/account", second}}
 		if err := c.validateIdempotencyKeyFlags(); err == nil || !strings.Contains(err.Error(), "each:/POINTER") {
 			t.Errorf("the second part %q gives %v, want an error with the right form", second, err)

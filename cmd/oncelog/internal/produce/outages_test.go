@@ -114,7 +114,7 @@ func TestProduceMentionsAQuotaOnce(t *testing.T) {
 	t.Parallel()
 	for _, keys := range []string{"", "each:digest"} {
 		var lookups, appends atomic.Int32
-		c := Cmd{Partition: new(0), IdempotencyKeyFrom: []string{keys}}
+		c := Cmd{Partition: new(0), IdempotencyKeyFrom: strings.Fields(keys)}
 		output, err := produceBehindProxy(t, c, "1\n", func(w http.ResponseWriter, r *http.Request, output string) bool {
 			isAppend := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/topics/")
 			switch {
@@ -200,7 +200,7 @@ func TestProduceSaysIfAQuotaMadeItGiveUp(t *testing.T) {
 		} {
 			t.Run(keys+" "+string(code), func(t *testing.T) {
 				t.Parallel()
-				c := Cmd{Partition: new(0), IdempotencyKeyFrom: []string{keys}, GiveUpAfter: 2 * time.Second}
+				c := Cmd{Partition: new(0), IdempotencyKeyFrom: strings.Fields(keys), GiveUpAfter: 2 * time.Second}
 				output, err := produceBehindProxy(t, c, "1\n", func(w http.ResponseWriter, r *http.Request, _ string) bool {
 					isAppend := r.Method == http.MethodPost && strings.HasPrefix(r.URL.Path, "/topics/")
 					if isAppend {
