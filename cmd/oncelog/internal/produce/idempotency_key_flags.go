@@ -52,6 +52,8 @@ func (c *Cmd) mainIdempotencyKeyPointer() *string {
 // validateIdempotencyKeyFlags checks the form of --idempotency-key-from, and its combination with other flags.
 func (c *Cmd) validateIdempotencyKeyFlags() error {
 	switch {
+	case !c.hasIdempotencyKeys() && len(c.IdempotencyKeyFrom) > 0: // an unset variable must not turn the keys off
+		return errors.New(idempotencyKeyFlag + " is empty")
 	case !c.hasIdempotencyKeys() && c.MissingKey == missingKeyStore:
 		return errors.New("--missing-key store needs " + idempotencyKeyFlag +
 			"; without that flag, every line is stored anyway")
