@@ -1,7 +1,7 @@
 package producer_test
 
 import (
-	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,26 +13,22 @@ import (
 
 func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
 	const linger, limit = 20 * time.Millisecond, time.Second
-	sendToPartition2 := func(p *producer.Producer, records int) {
-		for range records {
-			p.Send(context.Background(), recTo(2, strings.Repeat("x", 100<<10)))
-		}
-	}
+	large := recTo(2, strings.Repeat("x", 100<<10))
 
+	// Each case begins with one small record in partition 0, and acts after a pause.
 	for _, c := range []struct {
-		name  string
-		after time.Duration
-		then  func(p *producer.Producer, release func())
-		want  sentBatch
+		name     string
+		pause    time.Duration
+		sends    []producer.Record
+		releases bool
+		want     time.Duration
 	}{
-		{"the limit", 0, func(*producer.Producer, func()) {}, sentBatch{limit, 1}},
-		{"an early release", 0, func(_ *producer.Producer, release func()) { release() }, sentBatch{linger, 1}},
-		{"a late release", limit / 2, func(_ *producer.Producer, release func()) { release() }, sentBatch{limit / 2, 1}},
-		{"a full batch", limit / 2, func(p *producer.Producer, _ func()) {
-			p.Send(context.Background(), rec(strings.Repeat("x", 256<<10-30)))
-		}, sentBatch{limit / 2, 1}},
-		{"a full buffer", limit / 2, func(p *producer.Producer, _ func()) { sendToPartition2(p, 11) }, sentBatch{limit / 2, 1}},
-		{"full batches elsewhere", limit / 2, func(p *producer.Producer, _ func()) { sendToPartition2(p, 5) }, sentBatch{limit, 1}},
+		{name: "the limit", want: limit},
+		{name: "an early release", releases: true, want: linger},
+		{name: "a late release", pause: limit / 2, releases: true, want: limit / 2},
+		{name: "a full batch", pause: limit / 2, sends: []producer.Record{rec(strings.Repeat("x", 256<<10))}, want: limit / 2},
+		{name: "a full buffer", pause: limit / 2, sends: slices.Repeat([]producer.Record{large}, 11), want: limit / 2},
+		{name: "full batches elsewhere", pause: limit / 2, sends: slices.Repeat([]producer.Record{large}, 5), want: limit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
@@ -41,11 +37,16 @@ func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
 				release := bulk.HoldPartialBatches(p, limit)
 
 				held := sendAll(p, 0, 1)
-				time.Sleep(c.after)
-				c.then(p, release)
+				time.Sleep(c.pause)
+				for _, r := range c.sends {
+					p.Send(t.Context(), r)
+				}
+				if c.releases {
+					release()
+				}
 
 				wantOffsets(t, held, 0)
-				wantSentBatches(t, sentBatches()[:1], c.want)
+				wantSentBatches(t, sentBatches()[:1], sentBatch{c.want, 1})
 			})
 		})
 	}

@@ -33,7 +33,7 @@ func IsStrict(text []byte) bool {
 
 // byteAt returns 0 outside the text, also at gaveUp. No JSON has that byte, so callers need no check of their own.
 func byteAt(text []byte, i int) byte {
-	if uint(i) < uint(len(text)) { //nolint:gosec // a negative index is meant to become too large
+	if uint(i) < uint(len(text)) { // a negative index is meant to become too large
 		return text[i]
 	}
 	return 0
