@@ -23,7 +23,8 @@ const (
 	stopNoticeDelay = time.Second
 )
 
-var errReaderEnded = errors.New("the program that reads the pipe has ended; the next run prints what it has not read")
+var errReaderEnded = errors.New("the program that reads the pipe has ended; " +
+	"the next run prints what it has not read, and repeats up to 100 records before that")
 
 // A pipeFeeder prints a consumer's records into a pipe, and lets them be committed only when they have been read. What
 // lies unread in a pipe vanishes with its reader.
