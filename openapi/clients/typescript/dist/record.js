@@ -1,4 +1,3 @@
-// Records and their encoding.
 import { invalid } from "./errors.js";
 import { copyParsed, parse, stringify } from "./json.js";
 export const jsonType = "application/json";

@@ -1,4 +1,5 @@
-import type { Schemas } from "./server.js";
+import type { components } from "./api.js";
+type StoredRecordJSON = components["schemas"]["StoredRecord"];
 export interface SendOptions {
     /** The record key. */
     key?: string | Uint8Array | null | undefined;
@@ -47,16 +48,17 @@ export interface Outgoing {
 }
 export declare const jsonType = "application/json";
 export declare function encode(topic: string, value: unknown, options: SendOptions): Outgoing;
-export declare function decode<T>(partition: number, record: Schemas["StoredRecord"], raw?: boolean): StoredRecord<T>;
+export declare function decode<T>(partition: number, record: StoredRecordJSON, raw?: boolean): StoredRecord<T>;
 /** Like `decode`, but the result shares nothing with `record`. A handler may change it, and a retry still gets what is stored. */
-export declare function decodeCopy(partition: number, record: Schemas["StoredRecord"], raw?: boolean): StoredRecord;
+export declare function decodeCopy(partition: number, record: StoredRecordJSON, raw?: boolean): StoredRecord;
 /** Returns a string with one character for each byte, as btoa and headers take it. */
 export declare function byteString(bytes: Uint8Array): string;
 /** Returns a record key with one character for each byte, so that it is the same whether it was sent as text or as bytes. */
-export declare function keyByteString({ key, keyBase64 }: Schemas["StoredRecord"]): string | undefined;
+export declare function keyByteString({ key, keyBase64 }: StoredRecordJSON): string | undefined;
 export declare function fromBase64(base64: string): Uint8Array;
 export declare function fromByteString(text: string): Uint8Array;
 /** Returns a record's partition: the given one, or that of its record key, or else one chosen by `otherwise`. */
 export declare function route({ partition, key }: Outgoing, partitions: number, otherwise: () => number): number;
 /** Returns the partition for a record key, as Kafka's Java client (murmur2) and oncelog's other clients do. */
 export declare function partitionOf(key: string | Uint8Array, partitions: number): number;
+export {};

@@ -10,7 +10,6 @@ exports.fromBase64 = fromBase64;
 exports.fromByteString = fromByteString;
 exports.route = route;
 exports.partitionOf = partitionOf;
-// Records and their encoding.
 const errors_js_1 = require("./errors.js");
 const json_js_1 = require("./json.js");
 exports.jsonType = "application/json";
