@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client, type ClientOptions } from "oncelog";
-import { asGateway, gate, harness, quiet, upTo } from "./harness.js";
+import { asGateway, harness, quiet, upTo } from "./harness.js";
 
 const { server, client, topic, values } = harness();
 const named = (producer: string, options: ClientOptions = {}) => new Client(server.url, { ...quiet, producer, ...options });
@@ -137,15 +137,13 @@ test("a second send or a second instance stores again, but a key does not", asyn
   assert.deepEqual(await values(name), ["sent", "keyed", "sent", "sent"]);
 });
 
-test("flush and close neither await nor refuse appends and transactions", { timeout: 60_000 }, async () => {
-  const [name, released] = [await topic("unflushed"), gate()];
-  const log = new Client(server.url, { fetch: (to, init) => released.then(() => fetch(to, init)) });
-  const writes = [log.append(name, "before"), transact(log, name, "before")];
+test("close waits for appends and transactions, and refuses no later ones", async () => {
+  const [name, log] = [await topic("closed-client"), new Client(server.url)];
+  void log.append(name, "before");
+  void transact(log, name, "before");
 
-  await log.flush();
   await log.close();
-  released.open();
-  await Promise.all(writes);
+  assert.deepEqual(await values(name), ["before", "before"]);
   await Promise.all([log.append(name, "after"), transact(log, name, "after")]);
 
   assert.deepEqual(await values(name), ["before", "before", "after", "after"]);
