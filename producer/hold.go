@@ -3,7 +3,7 @@ package producer
 import (
 	"time"
 
-	"github.com/oncelog/oncelog/internal/bulk"
+	"github.com/oncelog/oncelog/producer/bulk"
 )
 
 // This file implements [bulk.HoldPartialBatches].

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/oncelog/oncelog/internal/bulk"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
+	"github.com/oncelog/oncelog/producer/bulk"
 )
 
 func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"github.com/oncelog/oncelog/internal/bulk"
+	"github.com/oncelog/oncelog/producer/bulk"
 )
 
 // This file holds all lines of an input to one format, JSON or text. If each line decided for itself, the version 1.10

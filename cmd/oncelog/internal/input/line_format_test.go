@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/internal/bulk"
+	"github.com/oncelog/oncelog/producer/bulk"
 )
 
 // readFormats returns a letter for each record of an input, j for JSON and t for text.

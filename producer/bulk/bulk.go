@@ -1,5 +1,7 @@
 // Package bulk gives "oncelog produce" two features of the Go client that are not part of its API, because they are
 // easy to misuse.
+//
+// This package is an implementation detail of oncelog, and can change in any release.
 package bulk
 
 import "time"
