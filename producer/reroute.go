@@ -1,7 +1,6 @@
 package producer
 
 import (
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -183,11 +182,11 @@ func (r *rerouter) lookUpAndMove() {
 	sendsBeforeLookup := r.sends.Load()
 
 	t, err := r.p.lookUpTopicAgain(r.p.ctx, r.topic)
-	r.isMissing.Store(err != nil && errors.Is(err, CodeUnknownTopic))
+	r.isMissing.Store(err != nil && err.Code == CodeUnknownTopic)
 	switch {
 	case r.p.ctx.Err() != nil: // the senders fail their own queues
 	case err != nil:
-		r.failRoutedBatches(sendsBeforeLookup, err)
+		r.failQueuedBatches(sendsBeforeLookup, err)
 	default:
 		r.moveQueuedRecords(t)
 	}

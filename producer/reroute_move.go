@@ -81,11 +81,12 @@ func (s *partitionSender) takeBatches(matches func(*pendingBatch) bool) (taken [
 	return taken
 }
 
-// failRoutedBatches fails the queued batches that need the topic's partition count, and have no record after the given
-// number of sends.
-func (r *rerouter) failRoutedBatches(sends int64, err *Error) {
+// failQueuedBatches fails the batches that a failed lookup concerns, unless they have a record after the given number
+// of sends. A missing topic concerns all, because it may stay paused for as long as the program sends to it.
+func (r *rerouter) failQueuedBatches(sends int64, err *Error) {
 	isAffected := func(b *pendingBatch) bool {
-		return b.isRoutedWithout(0) && b.origins[len(b.origins)-1].position() <= sends
+		isConcerned := err.Code == CodeUnknownTopic || b.isRoutedWithout(0)
+		return isConcerned && b.origins[len(b.origins)-1].position() <= sends
 	}
 	for _, sender := range r.p.sendersForTopic(r.topic) {
 		for _, b := range sender.takeBatches(isAffected) {

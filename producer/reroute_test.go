@@ -282,3 +282,86 @@ func TestWaitingForARecordOfAMissingTopicEndsThePause(t *testing.T) {
 		}
 	})
 }
+
+func TestRecordThatNamesItsPartitionFailsWhileOthersKeepItsMissingTopicPaused(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		noError(t, w.store.DeleteTopic(t.Context(), "t"))
+
+		var failure atomic.Pointer[error]
+		for n := range 1000 {
+			p.SendFunc(t.Context(), numberedRecord(n), func(producer.Ack, error) {})
+			if n == 10 {
+				p.SendFunc(t.Context(), rec("pinned"), func(_ producer.Ack, err error) { failure.Store(&err) })
+			}
+			time.Sleep(time.Millisecond)
+		}
+
+		if err := failure.Load(); err == nil || !errors.Is(*err, producer.CodeUnknownTopic) {
+			t.Errorf("after a second, the record's result is %v, want unknown-topic", err)
+		}
+		if got := w.count("topic"); got > 15 {
+			t.Errorf("a second of sends has made %d lookups, want about 10", got)
+		}
+		closeProducer(t, p)
+	})
+}
+
+// The first part of the batch is refused for its size, and the parts are then refused for their count.
+func TestPartsOfASplitBatchAreRoutedAgain(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer(producer.WithBatchBytes(100_000), producer.WithLinger(time.Second))
+		defer closeProducer(t, p)
+		wantKeysSpreadOver(t, p, 3)
+		w.limitBatches(100)
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(7)})
+
+		var futures []producer.Future
+		for n := range 300 {
+			futures = append(futures, p.Send(t.Context(), numberedRecord(n)))
+		}
+
+		for n, f := range futures {
+			w.wantAckedWhereStored(numberedRecord(n), f, 7)
+		}
+	})
+}
+
+func TestCloseReportsTheFailureOfAMovedRecord(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		wantKeysSpreadOver(t, p, 3)
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(7)})
+		w.setFaults(faultsInOrder(fault{}, fault{code: producer.CodeTopicClosed}))
+
+		p.Send(t.Context(), numberedRecord(0))
+
+		if err := p.Close(t.Context()); !errors.Is(err, producer.CodeTopicClosed) {
+			t.Errorf("Close = %v, want the error of the record's second attempt", err)
+		}
+	})
+}
+
+func TestTransactionThatOutgrowsItsLimitIsNotSent(t *testing.T) {
+	t.Parallel()
+	inWorld(t, func(t *testing.T, w *world) {
+		p := w.producer()
+		defer closeProducer(t, p)
+		wantKeysSpreadOver(t, p, 3)
+		w.updateTopic(openapi.PutTopicRequest{Partitions: new(200)})
+
+		err := p.Transact(t.Context(), func(tx *producer.Tx) error {
+			for partition := range 101 {
+				noError(t, tx.Send(keyedRecord(partition, 200)))
+			}
+			return nil
+		})
+
+		if e, ok := errors.AsType[*producer.Error](err); !ok || e.Code != producer.CodeInvalidArgument || e.FromServer {
+			t.Errorf("got %v, want the client's own invalid-argument", err)
+		}
+	})
+}

@@ -15,6 +15,9 @@ import (
 // This file routes a transaction's records again if the server refuses a partition count as outdated. The transaction
 // keeps its idempotency key, and the refusal comes after the check for duplicates, so nothing can be stored twice.
 
+// maxTransactionAppends is the server's limit on the partitions that one transaction appends to.
+const maxTransactionAppends = 100
+
 // A transactionSender makes the attempts of one call of [Producer.Transact].
 type transactionSender struct {
 	tx    *Tx
@@ -57,6 +60,11 @@ func (s *transactionSender) attempt(ctx context.Context) error {
 		s.hasMoved, areCountsConfirmed = s.hasMoved || hasMoved, !hasMoved
 		if err := s.encode(); err != nil {
 			return err
+		}
+		if count := len(s.request.Appends); count > maxTransactionAppends {
+			// The server's refusal would raise a finding, although a worker just sends fewer results at once.
+			return newInvalidArgumentError("with the new partition count, the transaction appends to %d partitions; "+
+				"at most %d are allowed", count, maxTransactionAppends)
 		}
 	}
 }
