@@ -28,8 +28,9 @@ def _murmur2(data):
 def possible_partition_counts(history, call):
     """Returns the counts that may decide the partition of a call. See openapi/clients/README.md#sending.
 
-    The server routes an append with the current count, and refuses other writes if their count is outdated. Only a named
-    producer keeps its count for minutes, which is longer than a scenario takes, or until a key's partition has been missing.
+    The server routes an append with the current count, and refuses other writes if their count is outdated. Only a
+    named producer keeps its count for minutes, which is longer than a scenario takes, or until a key's partition has
+    been missing.
     """
     round, topic = call.round, call.record.topic
     if history.scenario.producer == "resuming":
