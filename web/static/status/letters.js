@@ -197,8 +197,10 @@ export function letters(topic, consumer, deletions, refresh) {
       stop.hidden = true;
       report.ariaBusy = null;
     }
+    // `wanted` is from the last poll, so it only stands in for the letters that the run has not reached.
+    const total = stopped || failures.has("error") ? Math.max(tried, wanted) : tried;
     const summary = [
-      `${count(accepted)} of ${counted(Math.max(tried, wanted) - closed, "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`,
+      `${count(accepted)} of ${counted(total - closed, "dead letter")} ${accepted === 1 ? "was" : "were"} delivered.`,
       closed > 0 && `${counted(closed, "other was", "others were")} dismissed or resent meanwhile, and skipped.`,
     ].filter(Boolean).join(" ");
     hold.keepHeight(report);

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,11 +21,13 @@ type csvReader struct {
 	dialect     csvDialect
 	headerLine  int  // with [Options.CSVColumns], the line of the first row
 	hasPreamble bool // the file has a line for Excel or PowerShell above its header
+	hasTitle    bool // rows above the header were skipped
 	// hasSeparator is false if the header has a single column, and nothing says which separator the file uses.
 	hasSeparator bool
 
 	firstRowLine int
-	rowWidth     int // the number of fields that the first row has, and all others must have; 0 before that row
+	firstLabel   string // the first row's cell in a first column without a name
+	rowWidth     int    // the number of fields that the first row has, and all others must have; 0 before that row
 
 	ahead []csvRow // the first rows, which were read before any was returned
 	err   error    // returned once those are used up
@@ -38,11 +42,15 @@ type csvRow struct {
 // errRowShape is the cause of all errors about a row that does not fit the header.
 var errRowShape = errors.New("each row must have the header's columns")
 
+// errAnotherTitle is the cause if a file with a title has its header a second time.
+var errAnotherTitle = errors.New("so the rows above it may be another title; if files were joined, import each on its own")
+
 // next returns the next row that is not empty, or io.EOF.
 func (c *csvReader) next() (csvRow, error) {
 	if c.columns == nil && c.err == nil {
 		if c.err = c.findHeader(); c.err == nil {
 			c.err = c.readAhead()
+			c.warnOfDoubtfulColumns()
 		}
 	}
 
@@ -61,9 +69,19 @@ func (c *csvReader) next() (csvRow, error) {
 // was taken for the header shows only at the real header, and the lines between the two must not become records.
 func (c *csvReader) readAhead() error {
 	for c.needsAnotherRow() || len(c.ahead) < maxTitleRows && c.lines.hasMore() {
+		previousEnd := c.lines.linesRead
 		row, err := c.readRow()
 		switch {
-		case errors.Is(err, errRowShape), errors.Is(err, errInvalidCSV) && len(c.ahead) == 0:
+		case err == nil && c.hasTitle && len(c.ahead) > 0 && row.line > previousEnd+1:
+			// Banks put a table of account details between the title and the real header.
+			c.ahead = nil
+			return fmt.Errorf("line %d may begin another table than %s; keep only one table, without a title",
+				row.line, c.describeHeader())
+		case errors.Is(err, io.EOF) && len(c.ahead) == 1 && c.needsAnotherRow():
+			c.ahead = nil
+			return fmt.Errorf("line %d has %s, but %s has %d; quote any value with a separator, or delete the row's last one",
+				c.firstRowLine, countFields(c.rowWidth), c.describeHeader(), len(c.columns.names))
+		case errors.Is(err, errRowShape), errors.Is(err, errAnotherTitle), errors.Is(err, errInvalidCSV) && len(c.ahead) == 0:
 			c.ahead = nil
 			return fmt.Errorf("%w%s", err, c.titleHint())
 		case err != nil:
@@ -80,6 +98,25 @@ func (c *csvReader) needsAnotherRow() bool {
 	return len(c.ahead) == 0 || len(c.ahead) == 1 && c.rowWidth > len(c.columns.names)
 }
 
+// warnOfDoubtfulColumns names the fields if the first rows are in a form that a broken file can have too.
+func (c *csvReader) warnOfDoubtfulColumns() {
+	if len(c.ahead) == 0 {
+		return
+	}
+
+	first := c.ahead[0]
+	if c.rowWidth > len(c.columns.names) {
+		c.warn("the rows end with a separator that %s lacks; check that no value was cut in line %d: %.200s",
+			c.describeHeader(), first.line, first.object)
+	}
+
+	// pandas and R number their rows by default. Any other text may belong to a header below a title in the second cell.
+	if _, err := strconv.Atoi(c.firstLabel); err != nil && c.firstLabel != "" {
+		c.warn("the first column has no name in %s, and becomes %s; check line %d: %.200s",
+			c.describeHeader(), rowLabelField, first.line, first.object)
+	}
+}
+
 // readRow returns the next row that has data.
 func (c *csvReader) readRow() (csvRow, error) {
 	fields, err := c.readDataFields()
@@ -88,6 +125,10 @@ func (c *csvReader) readRow() (csvRow, error) {
 	}
 	if err := c.checkShape(fields); err != nil {
 		return csvRow{}, err
+	}
+
+	if c.lines.firstLine == c.firstRowLine && c.columns.names[0] == "" {
+		c.firstLabel = strings.TrimSpace(fields[0])
 	}
 
 	c.warnIfRowsAreSwallowed(fields)
@@ -110,6 +151,8 @@ func (c *csvReader) readDataFields() ([]string, error) {
 			mayBeHeader = true
 		case !mayBeHeader || !c.columns.areAllNamedIn(fields):
 			return fields, nil
+		case c.hasTitle:
+			return nil, fmt.Errorf("line %d repeats %s, %w", c.lines.firstLine, c.describeHeader(), errAnotherTitle)
 		case c.columns.areInOrderIn(fields):
 			c.warn("line %d repeats the header, and is skipped", c.lines.firstLine)
 			mayBeHeader = hasSeveralColumns

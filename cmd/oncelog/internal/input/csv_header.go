@@ -192,7 +192,7 @@ func (c *csvReader) describeHeader() string {
 }
 
 func (c *csvReader) titleHint() string {
-	if c.opts.CSVColumns != nil {
+	if c.opts.CSVColumns != nil || c.hasTitle {
 		return ""
 	}
 	return fmt.Sprintf("; if line %d is a title, delete everything above the header", c.headerLine)

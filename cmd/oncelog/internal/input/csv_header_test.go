@@ -103,3 +103,33 @@ func TestDoubtfulCSVIsStoredWithAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestCSVThatOnlyResemblesAKnownFormIsRefused(t *testing.T) {
+	t.Parallel()
+	for text, cause := range map[string]string{
+		"id,name,note\n1,Smith, John,\n":                            "line 2 has 4 fields",
+		"name\nAnna\nBob\n\nSmith, John\n":                          "line 5 has ','",
+		"email,\na@x.org,\nb@x.org,bounced\nc@x.org,\n":             "line 3 has a value in column 2",
+		"Statement\n\nAccount;Savings\nOwner;Anna\n\nDate;Amount\n": "line 6 may begin another table",
+		"March,,\n,,\nid,a,b\n1,2,3\nApril,,\n,,\nid,a,b\n4,5,6\n":  "line 7 repeats the header in line 3",
+	} {
+		got, _, err := readCSV(Options{}, text)
+		if got != "" || err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q: got %s, %v; want no record, and an error with %q", text, got, err, cause)
+		}
+	}
+}
+
+func TestDoubtfulColumnsOfCSVAreShown(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"id,amount,note\n1,12,50,\n2,13,20,\n": `line 2: {"id":"1","amount":"12","note":"50"}`,
+		",Report\nid,name\n1,a\n":              `line 2: {"_row":"id","Report":"name"}`,
+		",name\n0,anna\n":                      "",
+	} {
+		_, warnings, err := readCSV(Options{}, text)
+		if err != nil || !strings.Contains(warnings, want) || want == "" && warnings != "" {
+			t.Errorf("%q: got the warnings %q and %v, want %q", text, warnings, err, want)
+		}
+	}
+}

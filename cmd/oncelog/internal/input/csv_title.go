@@ -1,6 +1,10 @@
 package input
 
-import "slices"
+import (
+	"errors"
+	"io"
+	"slices"
+)
 
 // This file tells a title above the header from the start of a file with one column.
 
@@ -17,12 +21,13 @@ func (c *csvReader) skipTitle(given rune) {
 	start := c.lines.csvPosition
 	for _, separator := range candidates {
 		lastLine, found := c.findEndOfTitle(separator, given != 0)
-		if !found {
+		header := c.lines.rowStart
+		if !found || !c.isTableBelow(separator) {
 			c.lines.csvPosition = start
 			continue
 		}
 
-		c.lines.unreadRow() // the header
+		c.lines.csvPosition, c.hasTitle = header, true
 		if first := start.linesRead + 1; first == lastLine {
 			c.warn("line %d is taken for a title, and is skipped", first)
 		} else {
@@ -65,6 +70,23 @@ func (c *csvReader) findEndOfTitle(separator rune, isSeparatorGiven bool) (lastL
 		lastLine, areAllPadded = c.lines.linesRead, areAllPadded && isPadded
 	}
 	return 0, false
+}
+
+// isTableBelow reports whether one of the next rows has several values too. Otherwise the supposed header may be the
+// only row of a list with a comma or a note. After the first row, it reads only what has arrived.
+func (c *csvReader) isTableBelow(separator rune) bool {
+	for rows := 0; rows < maxTitleRows && (rows == 0 || c.lines.hasMore()); {
+		fields, err := c.lines.readFields(tolerantDialect(separator))
+		switch {
+		case err != nil:
+			return !errors.Is(err, io.EOF) // any other error occurs again, and names its line
+		case countValues(fields) > 1:
+			return true
+		case !isEmptyRow(fields):
+			rows++
+		}
+	}
+	return false
 }
 
 func countValues(fields []string) (count int) {
