@@ -11,8 +11,11 @@ import { pause } from "./server.js";
 
 export class PendingWrites {
   readonly #buffer: SendBuffer;
-  /** One promise for each append or transaction in flight. It resolves when that has ended in any way. */
-  readonly #requests = new Set<Promise<void>>();
+  /** The numbers of the appends and transactions in flight, in rising order. */
+  readonly #requests = new Set<number>();
+  #lastRequest = 0;
+  /** The waits for all requests up to a number, in rising order. A wait for each request would make many flushes quadratic. */
+  readonly #waits: { lastRequest: number; end: () => void }[] = [];
   #failedRequests = 0;
   /** The value of `#failedRequests` at the end of the last `waitForRequests`. */
   #flushedFailures = 0;
@@ -46,11 +49,8 @@ export class PendingWrites {
 
   /** Runs an append or a transaction, and counts it as pending meanwhile. */
   async track<T>(write: () => Promise<T>): Promise<T> {
-    let end = () => {};
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
-    this.#requests.add(ended);
+    const request = ++this.#lastRequest;
+    this.#requests.add(request);
 
     try {
       return await write();
@@ -58,9 +58,22 @@ export class PendingWrites {
       this.#failedRequests++;
       throw error;
     } finally {
-      this.#requests.delete(ended);
-      end();
+      this.#requests.delete(request);
+      this.#endWaits();
     }
+  }
+
+  /** Resolves when the requests that are in flight now have ended in any way. */
+  #requestsEnded(): Promise<void> {
+    if (this.#requests.size === 0) return Promise.resolve();
+    return new Promise((end) => this.#waits.push({ lastRequest: this.#lastRequest, end }));
+  }
+
+  #endWaits(): void {
+    if (this.#waits.length === 0) return;
+
+    const [oldest = Infinity] = this.#requests;
+    while (this.#waits[0] && this.#waits[0].lastRequest < oldest) this.#waits.shift()?.end();
   }
 
   /**
@@ -71,7 +84,7 @@ export class PendingWrites {
     if (isEdgeFunction()) return; // there, the write of an earlier invocation may never end
 
     if (this.#filling > 0) await waitForMicrotasks(); // for the transactions whose function has already returned
-    await Promise.all(this.#requests);
+    await this.#requestsEnded();
 
     const failures = this.#failedRequests;
     if (failures === this.#flushedFailures) return;
@@ -86,7 +99,7 @@ export class PendingWrites {
 
   /** Waits until the writes that have begun so far have ended, and the runtime has reported their unhandled rejections. */
   async wait(): Promise<void> {
-    await Promise.all([...this.#requests, this.#buffer.settled()]);
+    await Promise.all([this.#requestsEnded(), this.#buffer.settled()]);
 
     const failures = this.#failures;
     if (failures === this.#reportedFailures) return;

@@ -75,3 +75,18 @@ test("flush does not wait for a transaction whose function is running, even if t
 
   assert.equal((await stored)[0]?.offset, 0);
 });
+
+test("each of many flushes waits for its own append, in any order of the responses", async () => {
+  const [log, name] = [client(), await topic("many-flushes")];
+  const stored = new Set<number>();
+
+  await Promise.all(
+    Array.from({ length: 2000 }, async (_, n) => {
+      const append = log.append(name, n).then(() => stored.add(n));
+      await log.flush();
+      assert.ok((await Promise.race([append, new Promise((end) => setImmediate(end, "late"))])) !== "late");
+    }),
+  );
+
+  assert.equal(stored.size, 2000);
+});

@@ -80,7 +80,7 @@ test("appends share requests through a program's agent without interceptors", as
   });
 });
 
-for (const [status, retryable] of [[403, false], [407, false], [503, true]] as const) {
+for (const [status, retryable] of [[403, true], [407, false], [503, true]] as const) {
   test(`an error names the ${status} with which a proxy has refused a tunnel`, async (t) => {
     const proxy = http.createServer().on("connect", (_, socket) => socket.end(`HTTP/1.1 ${status} No\r\nContent-Length: 0\r\n\r\n`));
     await once(proxy.listen(0, "127.0.0.1"), "listening");

@@ -6,8 +6,11 @@ const edge_js_1 = require("./runtime/edge.js");
 const server_js_1 = require("./server.js");
 class PendingWrites {
     #buffer;
-    /** One promise for each append or transaction in flight. It resolves when that has ended in any way. */
+    /** The numbers of the appends and transactions in flight, in rising order. */
     #requests = new Set();
+    #lastRequest = 0;
+    /** The waits for all requests up to a number, in rising order. A wait for each request would make many flushes quadratic. */
+    #waits = [];
     #failedRequests = 0;
     /** The value of `#failedRequests` at the end of the last `waitForRequests`. */
     #flushedFailures = 0;
@@ -39,11 +42,8 @@ class PendingWrites {
     }
     /** Runs an append or a transaction, and counts it as pending meanwhile. */
     async track(write) {
-        let end = () => { };
-        const ended = new Promise((resolve) => {
-            end = resolve;
-        });
-        this.#requests.add(ended);
+        const request = ++this.#lastRequest;
+        this.#requests.add(request);
         try {
             return await write();
         }
@@ -52,9 +52,22 @@ class PendingWrites {
             throw error;
         }
         finally {
-            this.#requests.delete(ended);
-            end();
+            this.#requests.delete(request);
+            this.#endWaits();
         }
+    }
+    /** Resolves when the requests that are in flight now have ended in any way. */
+    #requestsEnded() {
+        if (this.#requests.size === 0)
+            return Promise.resolve();
+        return new Promise((end) => this.#waits.push({ lastRequest: this.#lastRequest, end }));
+    }
+    #endWaits() {
+        if (this.#waits.length === 0)
+            return;
+        const [oldest = Infinity] = this.#requests;
+        while (this.#waits[0] && this.#waits[0].lastRequest < oldest)
+            this.#waits.shift()?.end();
     }
     /**
      * Waits until the appends and transactions that have begun so far have ended, and the runtime has reported their unhandled
@@ -65,7 +78,7 @@ class PendingWrites {
             return; // there, the write of an earlier invocation may never end
         if (this.#filling > 0)
             await (0, gather_js_1.waitForMicrotasks)(); // for the transactions whose function has already returned
-        await Promise.all(this.#requests);
+        await this.#requestsEnded();
         const failures = this.#failedRequests;
         if (failures === this.#flushedFailures)
             return;
@@ -78,7 +91,7 @@ class PendingWrites {
     }
     /** Waits until the writes that have begun so far have ended, and the runtime has reported their unhandled rejections. */
     async wait() {
-        await Promise.all([...this.#requests, this.#buffer.settled()]);
+        await Promise.all([this.#requestsEnded(), this.#buffer.settled()]);
         const failures = this.#failures;
         if (failures === this.#reportedFailures)
             return;

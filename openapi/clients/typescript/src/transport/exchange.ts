@@ -85,7 +85,7 @@ const permanentFailures = [
   /bad port|Requests to port \d+ are blocked|unknown scheme|Url scheme|ERR_INVALID_(ARG_|URL)|UND_ERR_INVALID_ARG/, // fetch refuses the request
   /Illegal invocation|instance ?of AbortSignal/, // a fetch that belongs to another object or realm
   /within global scope|Too many subrequests/, // the rules of Cloudflare Workers
-  /Proxy response \(40[37]\)|proxy authentication required/i, // a proxy that forbids the tunnel, or wants a password
+  /Proxy response \(407\)|proxy authentication required/i, // a proxy that wants a password
 ];
 
 /** Matches the errors with which runtimes report that they could not connect, directly or through a proxy's tunnel. */
