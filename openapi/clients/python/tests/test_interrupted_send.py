@@ -6,6 +6,7 @@ A trace function stands in for the handler. Like one, it runs in the interrupted
 import faulthandler
 import linecache
 import sys
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
@@ -125,6 +126,21 @@ class InterruptedSendTest(Case):
         self.sender = self.client(self.server.url)
         self.sender.send(self.orders, "first", key=KEY).result()
         self.trials: dict[Trial, str] = {}  # each with its description
+
+    def test_flush_with_the_lock_lets_a_callback_send(self) -> None:
+        """The lock is held as by a `send` that a signal handler has interrupted."""
+        results: list[Future[Ack]] = []
+
+        def send_later(future: Future[Ack]) -> None:
+            time.sleep(0.05)  # until `flush` has seen the batch's result
+            results.append(self.sender.send(self.orders, future.result().offset))
+
+        with self.sender._producer._lock:
+            for n in range(3):
+                self.sender.send(self.orders, n, key=KEY).add_done_callback(send_later)
+            self.sender.flush()
+
+        self.assertGreaterEqual(len(results), 2)  # the last callback runs after its future is done
 
     def interrupt_each_step(
         self, arrange: Callable[[Trial], object], interruptions: list[Interruption] = INTERRUPTIONS, event: str = "line"

@@ -12,7 +12,7 @@ from intercepts import before, json_of, lost, respond
 from test_calls import Case
 from test_recreated_topics import Gateway
 
-from oncelog import Client, Request, Response
+from oncelog import Client, Error, Request, Response
 from oncelog._record import partition_of
 
 KEYS = [f"key {n}" for n in range(40)]
@@ -93,6 +93,28 @@ class PartitionCountTest(Case):
 
             self.assert_stored(topic, new, [0])
             self.assertEqual([ack.partition for ack in tx.acks], [partition_of(key, new) for key in KEYS])
+
+    def test_transaction_that_may_be_stored_says_so_after_it_is_routed_again(self) -> None:
+        kept, shrunk, is_lost = self.topic("kept"), self.topic("shrunk", 2), False
+
+        def lose_first_response(request: Request, send: Callable[[Request], Response]) -> Response:
+            nonlocal is_lost
+            response = send(request)
+            if is_lost or request.path != "/transactions":
+                return response
+
+            is_lost = True
+            self.create_again(shrunk, 1)
+            raise lost()
+
+        log = self.warm_client(shrunk, intercept=lose_first_response)
+        with self.assertRaises(Error) as raised, log.transaction() as tx:
+            tx.send(kept, 0)
+            for key in KEYS:
+                tx.send(shrunk, 0, key=key)
+
+        self.assertEqual(raised.exception.outcome, "unknown")
+        self.assertEqual([record.value for record in self.log.read_topic(kept)], [0])
 
     def test_new_count_waits_for_a_batch_that_the_old_one_has_routed(self) -> None:
         topic, is_slow, in_flight, may_go_on = self.topic(partitions=2), False, threading.Event(), threading.Event()
