@@ -63,7 +63,7 @@ func TestAlarmsWorkAfterAStartWithTheClockAhead(t *testing.T) {
 			}
 
 			appendTo(t, p.s, 0, newPID(t, p.s), 0, farAhead, 1, http.StatusConflict)
-			p.wantOpen("workers-stopped clock-ahead out-of-order-sequence")
+			p.wantOpen("workers-stopped out-of-order-sequence clock-ahead")
 
 			p.request(204, "DELETE /topics/t", "")
 			p.request(201, "PUT /topics/t", "")
