@@ -262,7 +262,9 @@ func (m *movedRecord) fail(err *Error) {
 
 // recordOf is the reverse of [Record.toBatchRecord], for a custom partitioner.
 func recordOf(topic string, r *batch.Record) *Record {
-	formats := map[batch.Form]Format{batch.FormBytes: FormatBytes, batch.FormText: FormatText, batch.FormJSON: FormatJSON}
+	formats := map[batch.Form]Format{
+		batch.FormBytes: FormatBytes, batch.FormText: FormatText, batch.FormJSON: FormatJSON, batch.FormRaw: FormatAuto,
+	}
 	out := &Record{
 		Topic: topic, Key: r.Key, Value: r.Value, Headers: r.Headers,
 		KeyFormat: formats[r.KeyForm], ValueFormat: formats[r.ValueForm], ContentType: r.ContentType,

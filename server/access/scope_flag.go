@@ -44,5 +44,5 @@ func (g *Grant) ScopesForFlag() []string {
 // endsWithBareName reports whether a scope has a name whose last character does not say if it is a topic or a prefix.
 func endsWithBareName(scope string) bool {
 	_, name, _ := strings.Cut(scope, ":")
-	return name != "" && !strings.Contains(nameSeparators+EndOfName, name[len(name)-1:])
+	return name != "" && !strings.ContainsAny(name[len(name)-1:], nameSeparators+EndOfName)
 }

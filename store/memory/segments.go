@@ -15,7 +15,7 @@ func (s *Store) Partition(ctx context.Context, name store.Partition) (out store.
 func (s *Store) describePartition(p *partition) store.PartitionInfo {
 	s.expireAndEvictProducers(p)
 	info := store.PartitionInfo{Partition: p.name, Bounds: p.bounds(), Producers: p.countLiveProducers()}
-	info.Erased = int64(p.countErasedRecords(p.earliest, p.next))
+	info.Erased = p.countErasedRecords(p.earliest, p.next)
 	for i, seg := range p.segments {
 		info.Bytes += seg.bytes
 		info.Segments = append(info.Segments, store.Segment{

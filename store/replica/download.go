@@ -111,7 +111,7 @@ func (d *resumableDownload) tryRead(ctx context.Context, p []byte) (n int, isAtE
 	d.timer.Stop()
 	d.offset += int64(n)
 
-	isAtEnd = err == io.EOF
+	isAtEnd = err == io.EOF //nolint:errorlint // a Reader returns the end itself, and a wrapped one is a broken connection
 	if err == nil || isAtEnd {
 		return n, isAtEnd, nil
 	}

@@ -69,7 +69,7 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	}
 
 	a := &azureContainer{bucketLocation: at}
-	containerURL := endpoint.JoinPath(at.bucket).String()
+	containerURL := endpoint.JoinPath(at.bucket).String() //nolint:gosec // the operator names the container
 	options := &container.ClientOptions{ClientOptions: policy.ClientOptions{
 		Transport:                       transport.client(0),
 		Retry:                           noRetries,
