@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"weak"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -28,6 +29,7 @@ func TestKeptRecordDoesNotKeepItsNeighbours(t *testing.T) {
 			}).ended)
 
 			v.calls = nil
+			synctest.Wait() // a goroutine that has reported its result may not have returned yet
 			runtime.GC()
 			for i, other := range others {
 				if other.Value() != nil {
