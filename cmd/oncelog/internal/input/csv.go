@@ -2,9 +2,11 @@ package input
 
 import (
 	"bytes"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,8 +74,8 @@ func (c *csvReader) readAhead() error {
 		previousEnd := c.lines.linesRead
 		row, err := c.readRow()
 		switch {
-		case err == nil && c.hasTitle && len(c.ahead) > 0 && row.line > previousEnd+1:
-			// Banks put a table of account details between the title and the real header.
+		case err == nil && c.hasTitle && len(c.ahead) > 0 && row.line > previousEnd+1 && hasOnlyWords(row):
+			// Banks put a table of account details between the title and the real header, which has only words.
 			c.ahead = nil
 			return fmt.Errorf("line %d may begin another table than %s; keep only one table, without a title",
 				row.line, c.describeHeader())
@@ -90,6 +92,13 @@ func (c *csvReader) readAhead() error {
 		c.ahead = append(c.ahead, row)
 	}
 	return nil
+}
+
+// hasOnlyWords reports whether none of a row's values is a number or a date, so that it could be a header.
+func hasOnlyWords(row csvRow) bool {
+	var values map[string]string
+	_ = json.Unmarshal(row.object, &values) // toJSON has written it
+	return !slices.ContainsFunc(slices.Collect(maps.Values(values)), numberOrDate().MatchString)
 }
 
 // needsAnotherRow reports whether readAhead must wait for a row. If the first is longer than the header, only the

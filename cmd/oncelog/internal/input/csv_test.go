@@ -78,6 +78,8 @@ func TestCSVAsProgramsWriteIt(t *testing.T) {
 		strings.Repeat("sep=;\na;b\n1;2\n", 2):              strings.Repeat(`{"a":"1","b":"2"}`, 2),
 		"#TYPE OF ITEM,b\n1,2\n":                            `{"#TYPE OF ITEM":"1","b":"2"}`,
 
+		"Report,\n,\na,b\nx,5\n,\nTotal,5\n": `{"a":"x","b":"5"}{"a":"Total","b":"5"}`,
+
 		",a\n0,x\n ,y\n":         `{"_row":"0","a":"x"}{"a":"y"}`,
 		"\"\",\"a\"\n\"r1\",x\n": `{"_row":"r1","a":"x"}`,
 
