@@ -470,8 +470,8 @@ class BurstTest(TasksCase):
 
     def setUp(self):
         super().setUp()
-        self.now = 1000.0
-        clock = mock.Mock(monotonic=lambda: self.now)
+        self.now, self.last_read = 1000.0, threading.local()
+        clock = mock.Mock(monotonic=self.read_clock)
         for name, value in {
             "_async_appends._MAX_RETRYING": 1,
             "_asyncio._MAX_CALLS": 1,
@@ -484,8 +484,13 @@ class BurstTest(TasksCase):
             patch.start()
             self.addCleanup(patch.stop)
 
+    def read_clock(self):
+        self.last_read.time = now = self.now
+        return now
+
     def advance(self, seconds, _=None):
-        self.now += seconds
+        """Counts from the time at which the thread has chosen its pause, so that those of two threads overlap."""
+        self.now = max(self.now, getattr(self.last_read, "time", self.now) + seconds)
 
     def burst(self, fate):
         """Yields the results of a burst and its seconds, once with shared requests and once without.
