@@ -58,13 +58,16 @@ func TestPagePagesThroughConsumers(t *testing.T) {
 func TestPageShowsTheOwnerOfAProducerName(t *testing.T) {
 	g := newPageServer(t)
 	admin := g.createToken("--scope", "admin", "--name", "operator")
-	_, err := g.clientWithToken(g.createToken("--scope", "produce", "--name", "<b>acme")).ClaimProducer(t.Context(), "importer")
+
+	// In a Kafka cluster, the name outlasts this test, so no other test may use it.
+	owner := g.clientWithToken(g.createToken("--scope", "produce", "--name", "<b>acme"))
+	_, err := owner.ClaimProducer(t.Context(), "acme.importer")
 	must(t, err)
 
 	p := openPage(t, g)
 	p.allowFailedRequests.Store(true)
 	p.useToken(admin)
-	p.visit("#/producers/importer", "Producer importer – oncelog")
+	p.visit("#/producers/acme.importer", "Producer acme.importer – oncelog")
 	p.waitForMainText("This name belongs to the tokens named <b>acme.")
 	p.saveScreenshot("producer-owner")
 }

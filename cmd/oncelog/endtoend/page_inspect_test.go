@@ -22,7 +22,8 @@ func (p *page) signInAs(g *serverProcess, name, scopes string) {
 // createWorkerConsumer creates the consumer billing of a topic, which belongs to another caller than the page's.
 func createWorkerConsumer(t *testing.T, g *serverProcess, topic string) {
 	t.Helper()
-	_, err := g.client.CommitPosition(t.Context(), topic, "billing", 0, openapi.CommitRequest{NextOffset: 0})
+	worker := g.clientWithToken(g.createToken("--scope", "consume", "--name", "billing"))
+	_, err := worker.CommitPosition(t.Context(), topic, "billing", 0, openapi.CommitRequest{NextOffset: 0})
 	must(t, err)
 }
 
