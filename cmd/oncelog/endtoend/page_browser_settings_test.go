@@ -60,7 +60,10 @@ func TestPageWorksInAnOlderBrowser(t *testing.T) {
 }
 
 func TestPageDoesNotBlameTheServerForItsOwnErrors(t *testing.T) {
-	t.Parallel()
+	if !isPageOnKafka() { // in a cluster, the subtests would delete the topics of other tests
+		t.Parallel()
+	}
+
 	for name, missing := range map[string]string{
 		"at the start":  "Object.hasOwn",
 		"in a request":  "window.TextDecoderStream",
@@ -68,6 +71,9 @@ func TestPageDoesNotBlameTheServerForItsOwnErrors(t *testing.T) {
 		"in the stream": "Object.fromEntries",
 	} {
 		t.Run(name, func(t *testing.T) {
+			if name == "in a view" {
+				skipPageTestOnKafka(t, "takes no snapshots") // the view fails when it lists them
+			}
 			g := newPageServer(t)
 			g.createTopic("orders", 1, openapi.TopicConfig{})
 

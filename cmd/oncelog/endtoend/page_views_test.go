@@ -75,6 +75,7 @@ func TestPageViews(t *testing.T) {
 	stop := g.busy("orders", 3)
 	if _, err := g.client.Claim(t.Context(), "orders", "billing", openapi.ClaimRequest{
 		Member: "worker-1", TTLMs: new(time.Hour.Milliseconds()),
+		WaitMs: new(time.Minute.Milliseconds()), // only a partition with records is leased
 	}); err != nil {
 		t.Fatal(err)
 	}
