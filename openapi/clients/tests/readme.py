@@ -16,6 +16,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).parents[1] / "python" / "tests"))
 
 from faults import Server
+from signals import await_sleep
 
 # Starts the FastAPI example, makes a request, and stops it.
 USE_APP = """
@@ -40,6 +41,7 @@ def has_caught_up(topic, consumer):
 
 
 def interrupt(program, code):
+    await_sleep(program)
     program.send_signal(signal.SIGTERM if "SIGTERM" in code else signal.SIGINT)
     assert program.wait(60) in (0, -signal.SIGINT), code
 

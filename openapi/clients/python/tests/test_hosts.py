@@ -10,6 +10,7 @@ import time
 import unittest
 from pathlib import Path
 
+from signals import await_sleep
 from test_calls import Case
 
 HEAD = """
@@ -266,25 +267,6 @@ class LogHandlerTest(Program):
         """
         said = self.run_program(self.topic(), HEAD, self.HANDLER, code)
         self.assertEqual(said.count("without a proxy"), 2)
-
-
-def await_sleep(program):
-    """Returns when all threads of a program are blocked, or at once where there is no /proc to tell.
-
-    Python overlooks a signal that comes just before its main thread blocks.
-    """
-
-    def is_asleep(thread):
-        try:
-            return (thread / "stat").read_text().rpartition(")")[2].split()[0] in "SZ"
-        except OSError:  # it has just ended
-            return False
-
-    looks, deadline = 0, time.monotonic() + 60
-    while looks < 3:  # a single look can miss that one thread wakes another
-        assert time.monotonic() < deadline, "the program keeps running"
-        looks = looks + 1 if all(map(is_asleep, Path(f"/proc/{program.pid}").glob("task/*"))) else 0
-        time.sleep(0.02)
 
 
 class InterruptTest(Program):
