@@ -253,3 +253,19 @@ class PartitionCountTest(Case):
         self.assertEqual(counts_of(server, producer=self.name), [None, 3])
         self.assertEqual(counts_of(server, partition=1), [None, None])
         self.assertEqual(counts_of(Gateway()), [None, None])
+
+    def test_follower_without_a_partition_fails_after_a_growth(self) -> None:
+        topic, requests = self.topic(values=[0]), list[Request]()
+        log = self.client(self.server.url, intercept=before(requests.append))
+        follower, of_partition_0 = log.read(topic, follow=True), self.log.read(topic, 0, follow=True)
+        for n in range(3):
+            self.assertEqual([next(follower).value, next(of_partition_0).value], [n, n])
+            self.log.append(topic, n + 1)
+        self.assertEqual(sum(request.path == f"/topics/{topic}" for request in requests), 1)
+
+        self.grow(topic, 4)
+        self.log.close_topic(topic)
+
+        with self.assertRaisesRegex(ValueError, "has 4 partitions; say which one to read"):
+            list(follower)
+        self.assertEqual([record.value for record in of_partition_0], [3])

@@ -230,3 +230,23 @@ test("a transform's results go to their keys' new partitions", async (t) => {
 
   await assertRouted("results", 7, 1);
 });
+
+test("a follower without a partition fails after a growth", async (t) => {
+  const [name, paths] = [await topic("followed", [0]), [] as string[]];
+  const url = await startProxy(t, server.url, ({ path }, send) => {
+    paths.push(path);
+    return send();
+  });
+  const [follower, ofPartition0] = [new Client(url).read(name, { follow: true }), client().read(name, { follow: true, partition: 0 })];
+  for (const n of upTo(3)) {
+    assert.deepEqual([(await follower.next()).value?.value, (await ofPartition0.next()).value?.value], [n, n]);
+    await client().append(name, n + 1);
+  }
+  assert.equal(paths.filter((path) => path === `/topics/${name}`).length, 1);
+
+  await grow(name, 4);
+  await client().closeTopic(name);
+
+  await assert.rejects(all(follower), { name: "RangeError", message: /has 4 partitions; say which one to read/ });
+  assert.equal((await all(ofPartition0)).length, 1);
+});
