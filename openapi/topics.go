@@ -117,6 +117,8 @@ type Topic struct {
 	// Whether the topic has a source for webhooks. Present only when listing topics with totals=true and the admin
 	// scope.
 	HasSource *bool `json:"hasSource,omitzero"`
+	// True if the server is a gateway, which stores the topic in Kafka; otherwise absent.
+	IsGateway bool `json:"isGateway,omitzero"`
 }
 
 // TopicTotals holds statistics summed over all partitions of a topic.

@@ -44,7 +44,7 @@ func (w *world) describeTopicAsAGateway() {
 	mux := http.NewServeMux()
 	mux.Handle("/", w.handler)
 	mux.HandleFunc("GET /topics/t", func(out http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(out, `{"name":"t","partitions":3}`)
+		fmt.Fprint(out, `{"name":"t","partitions":3,"isGateway":true}`)
 	})
 	w.serve(mux)
 }

@@ -36,7 +36,7 @@ func (peak *partitionCountPeak) overrides(d *openapi.Topic) bool {
 
 	// A topic in Kafka never loses partitions, so a lower count for the same one is stale. An unchanged count must not
 	// replace the peak either, or firstSeenAt would start again at each refresh.
-	return d.ID == peak.topicID && (isKafkaTopic(d) || d.Partitions == peak.partitions)
+	return d.ID == peak.topicID && (d.IsGateway || d.Partitions == peak.partitions)
 }
 
 // updatePartitionCount stores the count of a description, unless that may be stale. If missing is true, d has only the
@@ -46,7 +46,7 @@ func (t *topicMetadata) updatePartitionCount(d *openapi.Topic, missing bool) {
 	if t.peak.overrides(d) {
 		partitions = t.peak.partitions
 	} else if !missing {
-		t.peak = partitionCountPeak{partitions: partitions, topicID: d.ID, isOnKafka: isKafkaTopic(d), firstSeenAt: time.Now()}
+		t.peak = partitionCountPeak{partitions: partitions, topicID: d.ID, isOnKafka: d.IsGateway, firstSeenAt: time.Now()}
 	}
 
 	if partitions < t.partitions {

@@ -12,9 +12,9 @@ func TestMissingTopicKeepsARecentCount(t *testing.T) {
 	t.Parallel()
 	for age, want := range map[time.Duration]int{0: 6, maxResponseStaleness: 3} {
 		var topic topicMetadata
-		topic.updatePartitionCount(&openapi.Topic{ID: "a", Partitions: 6}, false)
+		topic.updatePartitionCount(&openapi.Topic{ID: "a", Partitions: 6, IsGateway: true}, false)
 		topic.peak.firstSeenAt = topic.peak.firstSeenAt.Add(-age)
-		topic.updatePartitionCount(&openapi.Topic{ID: "a", Partitions: 6, CreatedAt: "2026-01-02T03:04:05Z"}, false)
+		topic.updatePartitionCount(&openapi.Topic{ID: "a", Partitions: 6, IsGateway: true}, false)
 
 		topic.updatePartitionCount(&openapi.Topic{Partitions: 3}, true)
 		if topic.partitions != want {

@@ -53,8 +53,7 @@ func wantKeysSpreadOver(t *testing.T, p *producer.Producer, partitions int) {
 	}
 }
 
-// A gatewayImitator removes the creation time from topics' descriptions. If staleCount is set, they also have that
-// partition count.
+// A gatewayImitator describes topics as a gateway does. If staleCount is set, they have that partition count.
 type gatewayImitator struct {
 	http.RoundTripper
 	staleCount atomic.Int64
@@ -67,7 +66,7 @@ func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 
 	body, err := io.ReadAll(res.Body)
-	body = regexp.MustCompile(`,"createdAt":"[^"]*"`).ReplaceAll(body, nil)
+	body = regexp.MustCompile(`,"createdAt":"[^"]*"`).ReplaceAll(body, []byte(`,"isGateway":true`))
 	if count := g.staleCount.Load(); count > 0 {
 		body = regexp.MustCompile(`"partitions":\d+`).ReplaceAll(body, strconv.AppendInt([]byte(`"partitions":`), count, 10))
 	}

@@ -21,7 +21,7 @@ const (
 
 // neededBatchBytes returns the maxBatchBytes with which the target accepts the records that from accepts.
 func (r *relay) neededBatchBytes(from *openapi.Topic) int64 {
-	if r.targetVersion.Cluster == "" {
+	if !r.targetLimits.IsGateway {
 		return from.MaxBatchBytes
 	}
 	return min(from.MaxBatchBytes+kafkaMarginBytes, store.MaxPayloadBytes)

@@ -157,10 +157,10 @@ func TestAdviceForReversingSkipsOnlyTheRelayedRecords(t *testing.T) {
 
 // respondLikeAGateway lists no named producers.
 func respondLikeAGateway(w http.ResponseWriter, r *http.Request, server http.Handler) {
-	if r.URL.Path != "/version" && !strings.HasSuffix(r.URL.Path, "/producers") {
+	if r.URL.Path != "/limits" && !strings.HasSuffix(r.URL.Path, "/producers") {
 		server.ServeHTTP(w, r)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	fmt.Fprint(w, `{"cluster":"kafka","items":[]}`)
+	fmt.Fprint(w, `{"isGateway":true,"items":[]}`)
 }

@@ -21,11 +21,11 @@ import (
 func (c *Copier) resumeOffsetAfterTrim(
 	ctx context.Context, p *Partition, last *openapi.BatchHeader,
 ) (next int64, err error) {
-	from, err := c.Source.Version(ctx)
+	from, err := c.Source.Limits(ctx)
 	if err != nil {
 		return 0, c.sourceError(err)
 	}
-	if from.Cluster != "" {
+	if from.IsGateway {
 		return 0, c.newUnknownResumeOffsetError(p,
 			"the cluster has deleted some records of the last batch that was copied to "+c.To)
 	}

@@ -13,7 +13,7 @@ func TestCopyOfATopicWithARetentionOfZeroHasNoLimit(t *testing.T) {
 	from := openapi.Topic{Name: "t", Partitions: 1, TopicSettings: openapi.TopicSettings(store.DefaultConfig())}
 	from.RetentionMs, from.RetentionBytes = 0, 0
 
-	got := transfer.TopicLike(&from, &openapi.Limits{}, &openapi.Version{})
+	got := transfer.TopicLike(&from, &openapi.Limits{})
 
 	if *got.RetentionMs != store.Keep || *got.RetentionBytes != store.Keep {
 		t.Errorf("the copy gets the limits %d ms and %d bytes, want none", *got.RetentionMs, *got.RetentionBytes)

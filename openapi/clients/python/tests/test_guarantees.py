@@ -22,8 +22,8 @@ def transact(log: Client, topic: str, value: object) -> None:
 
 
 def pose_as_gateway(_: Request, response: Response) -> None:
-    """A hook for `after`. The client recognises a gateway by topics that have no creation time."""
-    response.body = response.body.replace(b'"createdAt"', b'"other"')
+    """A hook for `after`. It describes topics as a gateway does."""
+    response.body = response.body.replace(b'"createdAt"', b'"isGateway":true,"other"')
 
 
 class WarningsCase(Case):

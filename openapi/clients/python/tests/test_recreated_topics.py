@@ -32,7 +32,7 @@ def transact(log, topic, key):
 
 
 class Gateway:
-    """Describes topics without their creation time, and with `stale_count` partitions if that is set."""
+    """Describes topics as a gateway does, and with `stale_count` partitions if that is set."""
 
     stale_count = None
     topic_id = None
@@ -49,7 +49,7 @@ class Gateway:
 
         self.lookups += 1
         about = json_of(response)
-        del about["createdAt"]
+        about["isGateway"] = True
         about["id"] = self.topic_id or about["id"]
         return respond(200, json={**about, "partitions": self.stale_count or about["partitions"]})
 

@@ -64,10 +64,10 @@ export function stopClock(t: TestContext): { now: number } {
   return clock;
 }
 
-/** A fetch that makes a single server look like a gateway, whose topics have no creation time. */
+/** A fetch that makes a single server look like a gateway in its descriptions of topics. */
 export const asGateway: typeof fetch = async (to, init) => {
   const response = await fetch(to, init);
-  return new Response((await response.text()).replace('"createdAt"', '"other"'), response);
+  return new Response((await response.text()).replace('"createdAt"', '"isGateway":true,"other"'), response);
 };
 
 export type ProxiedRequest = { path: string; headers: Headers; body: string };

@@ -44,7 +44,7 @@ function gateway(proxy: Proxy = (_, send) => send(), options: ClientOptions = {}
       if (isAppend(String(url))) appends.push({ ...JSON.parse(String(init?.body)), key: new Headers(init?.headers).get("Idempotency-Key") });
       return proxy(String(url), async () => {
         const response = await fetch(url, { ...init, signal: null });
-        return Response.json({ ...(await response.json()), createdAt: undefined }, { status: response.status });
+        return Response.json({ ...(await response.json()), isGateway: true }, { status: response.status });
       });
     },
   });

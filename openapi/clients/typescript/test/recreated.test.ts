@@ -13,7 +13,7 @@ const sendKeys = (log: Client, name: string) => Promise.all(keys.map(async (key)
 /** Returns where a new client, which knows the topic's present partition count, puts the keys. */
 const expected = (name: string) => sendKeys(client(), name);
 
-/** Describes topics without their creation time, and with `staleCount` partitions if that is set. */
+/** Describes topics as a gateway does, and with `staleCount` partitions if that is set. */
 function gateway() {
   const state = { staleCount: 0, lookups: 0, refusesWrites: false, isMissing: false, id: undefined as string | undefined };
   const viaGateway: typeof fetch = async (url, init) => {
@@ -22,12 +22,12 @@ function gateway() {
     }
 
     const response = await fetch(url, init);
-    if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), capabilities: ["done"], autoCreateTopics: 2 });
+    if (state.isMissing && String(url).endsWith("/limits")) return Response.json({ ...((await response.json()) as object), isGateway: true, autoCreateTopics: 2 });
     if (init?.method !== "GET" || !/\/topics\/[^/]+$/.test(String(url))) return response;
     const about = (await response.json()) as { id: string; partitions: number };
     state.lookups++;
     if (state.isMissing) return Response.json({ code: "unknown-topic", detail: "none", outcome: "not-applied", retryable: false }, { status: 404 });
-    return Response.json({ ...about, createdAt: undefined, id: state.id ?? about.id, partitions: state.staleCount || about.partitions });
+    return Response.json({ ...about, isGateway: true, id: state.id ?? about.id, partitions: state.staleCount || about.partitions });
   };
   return Object.assign(state, { log: new Client(server.url, { ...quiet, fetch: viaGateway }) });
 }
