@@ -108,6 +108,72 @@ func TestConsumerGetsAnOwner(t *testing.T) {
 	}
 }
 
+// TestPreparedConsumerGetsOneOwner checks that of two principals who seek different partitions in the commit group in
+// which an admin creates the consumer, only the first succeeds.
+func TestPreparedConsumerGetsOneOwner(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{})
+	if _, err := r.CreateTopic(ctx, "t", 3, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+
+	release, results := r.Block(), map[string]chan error{}
+	for i, principal := range []string{"root", "alice", "bob"} {
+		at := store.PositionCommit{Partition: store.Partition{Topic: "t", Number: i}, Consumer: "c"}
+		result := make(chan error, 1)
+		results[principal] = result
+		go func() {
+			_, err := r.Commit(ctx, store.Unit{
+				Principal: principal, Admin: principal == "root", Positions: []store.PositionCommit{at},
+			})
+			result <- err
+		}()
+		r.waitUntil("it is queued", func() bool { return r.Queued() == i+1 })
+	}
+	release()
+
+	if err := errors.Join(<-results["root"], <-results["alice"]); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-results["bob"]; store.CodeOf(err) != store.CodeForbidden {
+		t.Errorf("the second principal's seek = %v, want forbidden", err)
+	}
+
+	r.restart(r.crash)
+	if c, err := r.Consumer(ctx, "t", "c"); err != nil || c.Owner != "alice" {
+		t.Errorf("Consumer = %+v, %v; want the owner alice", c, err)
+	}
+}
+
+// TestUnownedConsumersAreBounded checks that an admin cannot use up the memory for consumers with seeks, although those
+// consumers do not count as the admin's own.
+func TestUnownedConsumersAreBounded(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, bolt.Options{MaxProducers: 1})
+	if _, err := r.CreateTopic(ctx, "wide", store.MaxPartitions, store.DefaultConfig()); err != nil {
+		t.Fatal(err)
+	}
+
+	seek := func(principal, consumer string) error {
+		at := store.PositionCommit{Partition: store.Partition{Topic: "wide"}, Consumer: consumer}
+		_, err := r.Commit(ctx, store.Unit{
+			Principal: principal, Admin: principal == "root", Positions: []store.PositionCommit{at},
+		})
+		return err
+	}
+
+	var err error
+	for n := 0; err == nil; n++ {
+		err = seek("root", fmt.Sprint("c", n))
+	}
+	if store.CodeOf(err) != store.CodeInvalidArgument {
+		t.Fatalf("the admin's last seek = %v, want invalid-argument", err)
+	}
+	if err := seek("modest", "its"); err != nil {
+		t.Errorf("another principal's new consumer got %v, want success", err)
+	}
+}
+
 // TestManyNewConsumers checks that many new consumers are split into commit groups that fit into the journal.
 func TestManyNewConsumers(t *testing.T) {
 	testrun.Long(t)

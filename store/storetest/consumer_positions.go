@@ -6,7 +6,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/oncelog/oncelog/store"
 )
@@ -20,6 +19,8 @@ func testConsumerPositions(t *testing.T, f Factory) {
 		"refused":      testMultipleOffsetCommitsAreAtomic,
 		"concurrent":   testConcurrentCommitsStoreOutputOnce,
 		"owners":       testConsumerOwnership,
+		"admin-seek":   testAdminsSeekLeavesNoOwner,
+		"handled":      testHandledCommitTakesOwnership,
 		"limit":        testConsumersPerTopicLimit,
 		"greedy":       testConsumersPerPrincipalLimit,
 	} {
@@ -345,57 +346,6 @@ func testConcurrentCommitsStoreOutputOnce(e *testEnv) {
 	if headers, err := e.Headers(e.ctx, out, 0, 100); err != nil || len(headers) != 10 {
 		e.t.Errorf("%d results are stored, %v", len(headers), err)
 	}
-}
-
-// testConsumerOwnership checks that a consumer belongs to the principal that created it, also after a restart.
-// A consumer created anonymously goes to the first authenticated principal that uses it. An admin may commit
-// offsets without becoming the owner.
-func testConsumerOwnership(e *testEnv) {
-	p := e.createTopicWithRecords(3, 10)
-	alice, bob := e.asPrincipal("alice"), e.asPrincipal("bob")
-	refused := func(who *testEnv, consumer string) {
-		e.t.Helper()
-		e.expectErrorCode("commit", who.tryCommitOffsets(offsetCommit(p, consumer, 9, 0)), store.CodeForbidden)
-		_, err := who.tryLeasePartitions(newLeaseRequest(p, consumer, "m"))
-		e.expectErrorCode("claim", err, store.CodeForbidden)
-	}
-
-	alice.expectLeaseStartOffsets(newLeaseRequest(p, "hers", "m"), 0, 0, 0)
-	e.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
-	e.expectLeaseStartOffsets(newLeaseRequest(p, "older", "m"), 0, 0, 0)
-	bob.expectLeaseStartOffsets(newLeaseRequest(p, "old", "m"), 0, 0, 0)
-	e.clock.Add(time.Second)
-	bob.mustCommitOffsets(offsetCommit(store.Partition{Topic: p.Topic, Number: 1}, "older", 4, 0))
-
-	for range 2 {
-		for consumer, owner := range map[string]string{"hers": "alice", "old": "bob", "older": "bob"} {
-			if c, err := e.Consumer(e.ctx, p.Topic, consumer); err != nil || c.Owner != owner {
-				e.t.Errorf("%s belongs to %q, %v; want %s", consumer, c.Owner, err, owner)
-			}
-		}
-
-		refused(bob, "hers")
-		refused(e, "hers")
-		refused(alice, "old")
-		refused(e, "old")
-		refused(e, "older")
-
-		if e.factory.Reopen != nil {
-			e.restartEngine(true)
-			alice.setEngine(e.engine)
-			bob.setEngine(e.engine)
-		}
-	}
-
-	_, err := e.Commit(e.ctx, store.Unit{
-		Principal: "root",
-		Admin:     true,
-		Positions: []store.PositionCommit{offsetCommit(p, "hers", 7, 0)},
-	})
-	if c, _ := e.Consumer(e.ctx, p.Topic, "hers"); err != nil || c.Owner != "alice" {
-		e.t.Errorf("an admin's commit: %v; then it belongs to %q", err, c.Owner)
-	}
-	alice.mustCommitOffsets(offsetCommit(p, "hers", 8, 0))
 }
 
 // testConsumersPerTopicLimit checks that a topic at its consumer limit rejects new consumers until one is

@@ -57,7 +57,7 @@ func (c *Consumer) WithOwner(owner string, partitions int) *Consumer {
 // Name returns the consumer's name, which is unique within its topic.
 func (c *Consumer) Name() string { return c.name }
 
-// Owner returns the principal that owns the consumer, or "" if it was created without access control.
+// Owner returns the principal that owns the consumer, or "" if it has no owner yet.
 func (c *Consumer) Owner() string { return c.owner }
 
 // Position returns a copy of the consumer's position in a partition. In a partition that was added after the

@@ -42,6 +42,15 @@ func (r *Registry) CheckRoomForConsumer(owner string) error {
 	return newNoMemoryError("another consumer")
 }
 
+// CheckRoomForUnownedConsumer returns an error if there is no memory for another consumer that an admin creates without
+// an owner. All such consumers count as one principal's, so that the admin of a few topics cannot lock out the others.
+func (r *Registry) CheckRoomForUnownedConsumer() error {
+	if r.memoryLimit == 0 || fair.HasRoom(r.memoryLimit, r.memory, r.memoryByOwner[""]) {
+		return nil
+	}
+	return newNoMemoryError("another consumer")
+}
+
 // CheckRoomForCommit returns an error if memory is short, and the commit would enlarge the set of offsets that
 // the consumer has completed out of order. A small set is always accepted, and so is a commit that does not
 // enlarge the set, so a consumer can always work off its backlog.
