@@ -1,25 +1,21 @@
 package producer
 
-import (
-	"time"
+import "time"
 
-	"github.com/oncelog/oncelog/producer/bulk"
-)
-
-// This file implements [bulk.HoldPartialBatches].
-
-func init() {
-	bulk.HoldPartialBatches = func(producer any, limit time.Duration) func() {
-		p := producer.(*Producer) //nolint:errcheck // any other type is a bug in the command
-		p.holdLimit = limit
-		return p.releaseHeldBatches
-	}
+// WithBatchHold makes each batch wait up to limit until it is full, instead of only for the linger time. Fewer and
+// larger batches make an import into many partitions cheaper. The default is 0, which holds no batch.
+//
+// Use it with care: call [Producer.ReleaseHeldBatches] whenever no record will follow for a while, or the last records
+// wait for the whole limit. The wait counts towards the delivery timeout, so keep the limit far below that.
+func WithBatchHold(limit time.Duration) Option {
+	return optionFunc(func(c *config) { c.holdLimit = limit })
 }
 
-// releaseHeldBatches lets each open batch leave after its usual linger time. It does not seal them, so one that must
-// wait for earlier requests still grows.
-func (p *Producer) releaseHeldBatches() {
-	if p.holdLimit == 0 {
+// ReleaseHeldBatches lets the batches that [WithBatchHold] is holding leave after their usual linger time. Unlike
+// [Producer.Flush], it does not wait, and a batch that must wait for earlier requests still grows. The producer calls
+// it itself when its buffer is full.
+func (p *Producer) ReleaseHeldBatches() {
+	if p.cfg.holdLimit == 0 {
 		return
 	}
 	for _, sender := range p.allSenders() {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
-	"github.com/oncelog/oncelog/producer/bulk"
 )
 
 func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
@@ -32,9 +31,9 @@ func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {
-				p, sentBatches := w.defaultProducer(0, producer.WithLinger(linger), producer.WithBufferBytes(1<<20+1<<10))
+				p, sentBatches := w.defaultProducer(0,
+					producer.WithLinger(linger), producer.WithBatchHold(limit), producer.WithBufferBytes(1<<20+1<<10))
 				defer closeProducer(t, p)
-				release := bulk.HoldPartialBatches(p, limit)
 
 				held := sendAll(p, 0, 1)
 				time.Sleep(c.pause)
@@ -42,7 +41,7 @@ func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
 					p.Send(t.Context(), r)
 				}
 				if c.releases {
-					release()
+					p.ReleaseHeldBatches()
 				}
 
 				wantOffsets(t, held, 0)
@@ -52,13 +51,22 @@ func TestHeldBatchWaitsUntilItIsFullOrReleased(t *testing.T) {
 	}
 }
 
+func TestBatchHoldMustFitTheDeliveryTimeout(t *testing.T) {
+	for _, limit := range []time.Duration{-time.Second, time.Hour} {
+		_, err := producer.New("http://oncelog.test", producer.WithBatchHold(limit))
+		if err == nil || !strings.Contains(err.Error(), "WithBatchHold") {
+			t.Errorf("with a limit of %v, got %v, want an error that names the option", limit, err)
+		}
+	}
+}
+
 func TestServerRefusesJSONThatIsWronglyMarkedAsChecked(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		p := w.producer()
 		defer closeProducer(t, p)
 		send := func(value string) producer.Future {
 			r := rec(value)
-			r.ValueFormat = bulk.CheckedJSON
+			r.ValueFormat = producer.FormatCheckedJSON
 			return p.Send(t.Context(), r)
 		}
 

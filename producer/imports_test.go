@@ -22,7 +22,6 @@ func TestClientImportsNeitherServerNorEngine(t *testing.T) {
 			"github.com/oncelog/oncelog/producer", "github.com/oncelog/oncelog/openapi",
 			"github.com/oncelog/oncelog/store/sequence", "github.com/oncelog/oncelog/store/batch",
 			"github.com/oncelog/oncelog/store/textfile", "github.com/oncelog/oncelog/store/quickjson",
-			"github.com/oncelog/oncelog/producer/bulk",
 			"github.com/klauspost/compress", "golang.org/x/sync",
 			"golang.org/x/text/encoding", "golang.org/x/text/internal", "golang.org/x/text/runes",
 			"golang.org/x/text/transform",

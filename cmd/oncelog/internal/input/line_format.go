@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"github.com/oncelog/oncelog/producer/bulk"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // This file holds all lines of an input to one format, JSON or text. If each line decided for itself, the version 1.10
@@ -58,7 +58,7 @@ func (rd *Reader) applyLineFormat(r *Record, isStorableJSON bool) error {
 	}
 
 	if isStorableJSON && (rd.lineFormat == jsonLines || rd.lineFormat == mixedLines) {
-		r.ValueFormat = bulk.CheckedJSON
+		r.ValueFormat = producer.FormatCheckedJSON
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
-	"github.com/oncelog/oncelog/producer/bulk"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // readFormats returns a letter for each record of an input, j for JSON and t for text.
@@ -19,7 +19,7 @@ func readFormats(o Options, input string) (formats string, _ error) {
 			return formats, nil
 		case err != nil:
 			return formats, err
-		case r.ValueFormat == bulk.CheckedJSON:
+		case r.ValueFormat == producer.FormatCheckedJSON:
 			formats += "j"
 		default:
 			formats += "t"
