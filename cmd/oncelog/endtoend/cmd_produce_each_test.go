@@ -186,7 +186,8 @@ func TestProduceCountsLinesThatCannotBeCompared(t *testing.T) {
 	g.mustRunWithInput(input, produce...)
 	g.oncelog("topic", "trim", "t", "--partition", "0", "--before", "2")
 
-	const want = "2 duplicates were left out without a comparison"
+	const want = "2 duplicates were left out without a comparison, for example because the stored records are deleted; " +
+		"a trim keeps their idempotency keys, so only a new topic starts afresh"
 	if code, _, output := g.runWithInput(input, produce...); code != exitOK || !strings.Contains(output, want) {
 		t.Errorf("got exit code %d with %q, want 0 with %q", code, output, want)
 	}
