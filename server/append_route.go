@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"strconv"
 
@@ -72,18 +73,39 @@ func (s *Server) countPartitions(ctx context.Context, st store.Engine, topic str
 
 // moveToPartitionOfKey leaves an append with an expected offset alone, because that belongs to the client's partition.
 func moveToPartitionOfKey(a *store.Append, key *store.Key, partitions int) {
-	switch {
-	case a.ExpectedOffset != nil || partitions == 0:
-	case partitions == 1:
-		a.Partition.Number = 0
-	default:
+	if a.ExpectedOffset != nil || partitions == 0 {
+		return
+	}
+
+	a.Partition.Number, a.RoutedWith = 0, partitions
+	if partitions > 1 {
 		a.Partition.Number = batch.KeyPartition(routingKey(a, key), partitions)
 	}
 }
 
+// canRouteAgain reports whether a write has stored nothing because partitions were added after the server had routed it,
+// and can be moved as a whole. Records with idempotency keys of their own may now belong in different partitions, so
+// their sender gets the error, which is retryable.
+func canRouteAgain(u *store.Unit, err error) bool {
+	staysTogether := u.RecordKeys == nil || len(u.RecordKeys.Texts) == 1
+	return staysTogether && errors.Is(err, store.ErrRoutingOutdated)
+}
+
+// routeAgain moves a write's only append to the partition that its key has now.
+func routeAgain(ctx context.Context, st store.Engine, u *store.Unit) error {
+	a := &u.Appends[0]
+	t, err := st.Topic(ctx, a.Partition.Topic)
+	if err != nil {
+		return err
+	}
+
+	moveToPartitionOfKey(a, u.Key, t.Partitions)
+	return nil
+}
+
 // routingKey returns the text whose hash chooses the partition: the first record's key, or else the idempotency key.
 func routingKey(a *store.Append, key *store.Key) []byte {
-	if recordKey := firstRecordKey(&a.Batch); recordKey != nil {
+	if recordKey := firstRecordKey(&a.Batch); recordKey != nil || key == nil {
 		return recordKey
 	}
 	return []byte(key.Text)

@@ -56,6 +56,7 @@ func (s *Store) Trim(ctx context.Context, name store.Partition, before int64) (e
 			s.rollSegment(p)
 		}
 		p.trimBefore(before)
+		s.wakeWaiters() // an added partition may have waited for the deleted records
 		earliest = p.earliest
 		return nil
 	})
@@ -134,6 +135,7 @@ func (s *Store) Sweep() {
 			}
 			total -= p.segments[0].bytes
 			p.trimBefore(p.segmentEndOffset(0))
+			s.wakeWaiters()
 		}
 	}
 }

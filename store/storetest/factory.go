@@ -107,6 +107,7 @@ func Run(t *testing.T, f Factory) {
 		{"Bookmarks", testBookmarks},
 		{"Positions", testConsumerPositions},
 		{"Claims", testPartitionLeases},
+		{"Growth", testGrowth},
 		{"Done", testOutOfOrderCompletion},
 		{"KeepAndAfter", testLeaseExclusionAndConditionalCommits},
 		{"Release", testReleaseByGeneration},

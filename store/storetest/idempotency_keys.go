@@ -93,11 +93,7 @@ func (e *testEnv) expectIdempotencyKeyUnknown(key, topic string) {
 
 func (e *testEnv) setPartitionCount(topic string, partitions int) {
 	e.t.Helper()
-	_, err := e.UpdateTopic(e.ctx, topic, func(t store.Topic) (store.Topic, error) {
-		t.Partitions = partitions
-		return t, nil
-	})
-	if err != nil {
+	if err := e.tryGrow(topic, partitions); err != nil {
 		e.t.Fatal(err)
 	}
 }

@@ -36,7 +36,9 @@ func (e *testEnv) dumpEngineState() string {
 	}
 	for _, topic := range topics {
 		topic.CreatedAt = topic.CreatedAt.UTC().Truncate(time.Millisecond)
-		fmt.Fprintf(&out, "%+v\n", topic)
+		growths := topic.Growths
+		topic.Growths = nil // it would be printed as an address
+		fmt.Fprintf(&out, "%+v, growths %v\n", topic, growths)
 		for n := range topic.Partitions {
 			e.dumpPartitionState(&out, store.Partition{Topic: topic.Name, Number: n})
 		}

@@ -9,7 +9,9 @@ package codec
 import (
 	"time"
 
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/place"
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
@@ -67,6 +69,14 @@ func TimeOrNil(t time.Time) *string {
 		return nil
 	}
 	return new(FormatTime(t))
+}
+
+// WaitOrNil converts what a consumer waits for in an added partition. It returns nil if it need not wait.
+func WaitOrNil(w store.GrowthWait) *openapi.PartitionWait {
+	if w.IsZero() {
+		return nil
+	}
+	return &openapi.PartitionWait{Partition: w.Parent, Offset: w.Before}
 }
 
 // OffsetOrNil returns a pointer to n. A negative n means "unknown" and yields nil, which is encoded as JSON

@@ -123,7 +123,8 @@ func (s *consumerStatus) newWorkersStoppedFinding() openapi.Finding {
 func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) openapi.Finding {
 	f := s.newFinding(status.CodeConsumerBehind, "The consumer %q of topic %q is behind: %s")
 	passesOver := slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool {
-		return !p.Done.Empty() && sc.now.Sub(s.stalls[p.Partition].since) >= min(unattendedAfter, sc.stuckAfter/2)
+		stall, isStalled := s.stalls[p.Partition]
+		return isStalled && !p.Done.Empty() && sc.now.Sub(stall.since) >= min(unattendedAfter, sc.stuckAfter/2)
 	})
 
 	switch quiet := latestTime(s.progressedAt, s.laggingSince); {
@@ -133,6 +134,10 @@ func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) o
 	case sc.now.Sub(quiet) >= min(maxCommitGap, sc.stuckAfter):
 		f.Advice = fmt.Sprintf("Its workers have committed nothing since %s. "+
 			"Check that they still run, and look at their log.", codec.FormatTime(quiet))
+	case slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool { return !p.WaitsFor.IsZero() }):
+		f.Advice = "Records wait longer than --stuck-after. More workers help only once the added partitions have " +
+			"stopped waiting. If the workers' log shows no failures, raise their concurrency, so that they " +
+			"handle several keys at once."
 	default:
 		f.Advice = "Records wait longer than --stuck-after. " +
 			"If the workers' log shows no failures, raise their concurrency, so that they " +

@@ -34,7 +34,7 @@ func (s *consumerStatus) findStuckPartitions(c *store.Consumer, sc *scan) (findi
 	lagging := map[int]stalledPartition{}
 	for i := range c.Partitions {
 		p := &c.Partitions[i]
-		if p.Lag == 0 {
+		if p.Lag == 0 || !p.WaitsFor.IsZero() {
 			continue
 		}
 

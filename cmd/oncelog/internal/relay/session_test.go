@@ -95,6 +95,24 @@ func TestFollowsAddedPartitions(t *testing.T) {
 	target.wantValues(0, "a", "c")
 }
 
+func TestGrowsTheTargetToAMultipleWhileItsConsumerIsBehind(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 3)
+	target.createTopic(2, openapi.TopicConfig{})
+	target.add(0, "old")
+	if _, err := target.client.CommitPosition(t.Context(), topic, "stock", 0, openapi.CommitRequest{}); err != nil {
+		t.Fatal(err)
+	}
+	source.add(2, "a")
+
+	r := startRelay(source, target)
+
+	target.wantValues(2, "a")
+	if !strings.Contains(r.output(), "now has 4 partitions") {
+		t.Errorf("the relay says %q, want it to have asked for 4 partitions", r.output())
+	}
+}
+
 func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)

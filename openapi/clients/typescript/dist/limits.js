@@ -3,9 +3,7 @@ export async function fetchLimits(server, deadline, signal) {
     const isStream = (topic) => (response.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
     const capabilities = new Set(response.capabilities);
     return {
-        closesTopics: capabilities.has("streams"),
-        // Only a gateway has "done" without "streams".
-        isGateway: capabilities.has("done") && !capabilities.has("streams"),
+        isGateway: response.isGateway === true,
         takesPositions: capabilities.has("positions"),
         maxDoneRanges: response.maxDoneRanges,
         isStream,

@@ -38,6 +38,9 @@ type Topic struct {
 	BackupAt   time.Time    `json:"backupAt,omitzero"` // when the restored backup was taken; for information only
 	ClosedAt   int64        `json:"closedAt,omitzero"`
 	UsedAt     int64        `json:"usedAt,omitzero"` // time of the last update, close or renewal, for topic expiry
+
+	// Older releases ignore Growths, and drop it when they write the row.
+	Growths *store.Growths `json:"growths,omitzero"`
 }
 
 // A Partition is the stored metadata of a partition: its earliest offset, and its end offset at each restore

@@ -1114,7 +1114,7 @@ export interface paths {
         };
         /**
          * Read a topic
-         * @description Reads records from all partitions. The records of each partition are in order. To continue, send the response's `cursor` with the next request. `endOfTopic` is true when there are no more records. With NDJSON, the cursor is in the Next-Cursor header. An event stream follows the topic: each event's data has the form of the JSON response, and its ID is the cursor. At the end of a closed topic, the stream sends an event named `end`.
+         * @description Reads records from all partitions. The records of each partition are in order. If the number of partitions was multiplied, the records of an added partition come after the older records of their keys, except on a gateway. To continue, send the response's `cursor` with the next request. `endOfTopic` is true when there are no more records. With NDJSON, the cursor is in the Next-Cursor header. An event stream follows the topic: each event's data has the form of the JSON response, and its ID is the cursor. At the end of a closed topic, the stream sends an event named `end`.
          *
          *     If the topic's name has a stream prefix, a read or event stream with `waitMs` also waits for a missing topic to be created, provided that it has neither `cursor` nor Last-Event-ID. It then starts at the first record.
          *
@@ -1926,6 +1926,8 @@ export interface components {
              * @example 0
              */
             partition: number;
+            /** @description Present if the partition was added to the topic and has records, but no claim gets it yet. */
+            waitsFor?: components["schemas"]["PartitionWait"];
         };
         /** @description ConsumerSummary aggregates a consumer's state over all partitions of its topic. */
         ConsumerSummary: {
@@ -2471,6 +2473,8 @@ export interface components {
              *     ]
              */
             capabilities: string[];
+            /** @description True if the server is a gateway, which stores its records in Kafka; otherwise absent. */
+            isGateway?: boolean;
             /**
              * Format: int64
              * @description Topics are created automatically only while the total number of partitions on the server is at most this value.
@@ -2772,6 +2776,21 @@ export interface components {
             items: components["schemas"]["PartitionProducer"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
+        };
+        /** @description PartitionWait says what a consumer must process before it starts on a partition that was added to its topic. The wait keeps each key's records in order. */
+        PartitionWait: {
+            /**
+             * Format: int64
+             * @description The wait ends once the consumer has processed that partition's records before this offset.
+             * @example 40
+             */
+            offset: number;
+            /**
+             * Format: int32
+             * @description The partition that has the older records of the added partition's keys.
+             * @example 0
+             */
+            partition: number;
         };
         /** @description PausePushRequest is the older name of UpdatePushRequest. */
         PausePushRequest: {
@@ -4437,6 +4456,8 @@ export interface components {
              * @enum {string}
              */
             state: "failing" | "dead-letter" | "waiting" | "unknown" | "resent" | "dismissed" | "passed";
+            /** @description Present if state is `waiting`, and the record is in an added partition that waits for an older one. */
+            waitsFor?: components["schemas"]["PartitionWait"];
         };
         /** @description StreamPrefix is a name prefix for short-lived topics. Such a topic is created by its first append, and tokens with the produce scope may create, close and delete it. */
         StreamPrefix: {
@@ -4517,6 +4538,8 @@ export interface components {
              * @example 604800000
              */
             idempotencyMs: number;
+            /** @description True if the server is a gateway, which stores the topic in Kafka; otherwise absent. */
+            isGateway?: boolean;
             /** @description A free-form label for your own use; absent if it is empty. */
             label?: string;
             /**
@@ -7954,7 +7977,11 @@ export interface operations {
                      *           "holder": "worker-1",
                      *           "lag": 0,
                      *           "nextOffset": 3,
-                     *           "partition": 0
+                     *           "partition": 0,
+                     *           "waitsFor": {
+                     *             "offset": 40,
+                     *             "partition": 0
+                     *           }
                      *         }
                      *       ],
                      *       "topic": "orders",
@@ -8125,7 +8152,11 @@ export interface operations {
                      *           "holder": "worker-1",
                      *           "lag": 0,
                      *           "nextOffset": 3,
-                     *           "partition": 0
+                     *           "partition": 0,
+                     *           "waitsFor": {
+                     *             "offset": 40,
+                     *             "partition": 0
+                     *           }
                      *         }
                      *       ],
                      *       "topic": "orders",
@@ -8652,7 +8683,11 @@ export interface operations {
                      *       "holder": "worker-1",
                      *       "lag": 0,
                      *       "nextOffset": 3,
-                     *       "partition": 0
+                     *       "partition": 0,
+                     *       "waitsFor": {
+                     *         "offset": 40,
+                     *         "partition": 0
+                     *       }
                      *     }
                      */
                     "application/json": components["schemas"]["ConsumerPosition"];
@@ -10614,6 +10649,8 @@ export interface operations {
                 untilClosed?: boolean;
                 /** @description How to encode values. `base64`: return every value as `valueBase64`. `both`: return `valueBase64` in addition to `value` or `valueText`. `exact`: return JSON without whitespace, and add `valueBase64` if that differs from the stored bytes */
                 values?: "base64" | "both" | "exact";
+                /** @description The number of partitions that you read. If the topic has more, the read fails with `offset-mismatch`, so that you do not miss the added ones. Not for event streams */
+                partitionCount?: number;
             };
             header?: {
                 /** @description Event streams only: the ID of the last event received, or just the offset of its record; overrides `offset` and `cursor`. The ID `end` gets a 204 response, which stops an EventSource from reconnecting */
@@ -10728,6 +10765,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            412: components["responses"]["OffsetMismatch"];
             416: components["responses"]["OffsetOutOfRange"];
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
@@ -11696,7 +11734,11 @@ export interface operations {
                      *           "paused": false,
                      *           "push": true,
                      *           "retriedTo": "orders-billing-retry",
-                     *           "state": "dead-letter"
+                     *           "state": "dead-letter",
+                     *           "waitsFor": {
+                     *             "offset": 40,
+                     *             "partition": 0
+                     *           }
                      *         }
                      *       ],
                      *       "erased": false,

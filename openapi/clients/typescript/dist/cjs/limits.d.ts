@@ -1,8 +1,6 @@
 import type { Server } from "./server.js";
 import type { Deadline } from "./transport/deadline.js";
 export interface Limits {
-    /** True if topics can be closed. */
-    closesTopics: boolean;
     /** True if the server stores its records in Kafka instead of on its own disk. */
     isGateway: boolean;
     /** True if a worker's claim may have the field `keep`, and its commit the field `after`. See docs/worker-protocol.md. */

@@ -35,12 +35,20 @@ async function* fetchPages(server, describeSource, options, signal) {
     const { follow = false, raw } = options;
     const search = (0, selection_js_1.searchQuery)(options);
     const limits = follow ? await (0, limits_js_1.fetchLimits)(server, Infinity, signal) : undefined;
-    const query = `${search}${raw ? "&values=both" : ""}${follow ? "&untilClosed=true" : ""}`;
-    function read(startParameter, waitMs) {
+    const followQuery = `&untilClosed=true${source.expectsOnePartition ? "&partitionCount=1" : ""}`;
+    const query = `${search}${raw ? "&values=both" : ""}${follow ? followQuery : ""}`;
+    async function read(startParameter, waitMs) {
         // The server issues a cursor only at the end of a page. A first page of one record gives the reader a cursor at once.
         const limit = startParameter.startsWith("from=") ? 1 : 1000;
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal, isLongPoll: waitMs > 0 };
-        return server.call("GET", `${source.url}${startParameter}&limit=${limit}&waitMs=${waitMs}${query}`, request);
+        try {
+            return await server.call("GET", `${source.url}${startParameter}&limit=${limit}&waitMs=${waitMs}${query}`, request);
+        }
+        catch (error) {
+            if ((0, errors_js_1.hasCode)(error, "offset-mismatch"))
+                await checkPartitions(server, source.topic, signal); // partitions were added
+            throw error;
+        }
     }
     async function checkCursor(cursor) {
         const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };

@@ -20,8 +20,6 @@ const maxStalenessMs = 60_000;
 const defaultBatchBytes = 1 << 20;
 /** Placeholder metadata for a topic that was deleted recently. Its partition count is unknown, so it must not be used to route keys. */
 exports.deletedTopic = { partitions: 1, maxBatchBytes: defaultBatchBytes, inKafka: false };
-/** Recognises a gateway's topic by its missing creation time, which Kafka does not record. */
-const isInKafka = (topic) => topic.createdAt === undefined;
 /**
  * Returns the cache entry for a new response. A gateway whose broker lags can report too few partitions, or no topic. Trusting
  * that would move keys to other partitions, and so break their order, so the peak count is kept. A single server's count is
@@ -152,7 +150,7 @@ class Topics {
         const attempt = await this.#server.attempt("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline: 0 });
         if (!("answer" in attempt) || this.#cache.get(topic) !== entry || entry.isOutdated)
             return;
-        const metadata = { ...entry.metadata, partitions: attempt.answer.partitions, inKafka: isInKafka(attempt.answer) };
+        const metadata = { ...entry.metadata, partitions: attempt.answer.partitions, inKafka: attempt.answer.isGateway === true };
         this.#cache.set(topic, reconcile(entry.peak, { metadata, isPredicted: false, topicId: attempt.answer.id }));
     }
     async #fetchAndCache(topic, deadline, signal) {
@@ -168,7 +166,7 @@ class Topics {
     async #fetch(topic, deadline, signal) {
         try {
             const described = await this.#server.call("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline, signal });
-            return { metadata: { ...described, inKafka: isInKafka(described) }, isPredicted: false, topicId: described.id };
+            return { metadata: { ...described, inKafka: described.isGateway === true }, isPredicted: false, topicId: described.id };
         }
         catch (error) {
             if (!(0, errors_js_1.hasCode)(error, "unknown-topic"))
@@ -182,8 +180,7 @@ class Topics {
                 this.#cache.delete(topic);
                 throw error;
             }
-            const inKafka = !limits.closesTopics; // a gateway cannot close topics
-            return { metadata: { partitions, maxBatchBytes: defaultBatchBytes, inKafka }, isPredicted: true };
+            return { metadata: { partitions, maxBatchBytes: defaultBatchBytes, inKafka: limits.isGateway }, isPredicted: true };
         }
     }
 }

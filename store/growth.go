@@ -1,0 +1,100 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Growths records where a topic's partitions ended each time that their number was multiplied, oldest first. An entry
+// has the end offset of every partition that existed before. A topic has at most ten, because each at least doubles it.
+//
+// When n partitions become a multiple of n, a record key either stays in partition p, or moves to a new partition q
+// with q%n == p. The key's records thus stay in order if q is read only after p, its parent, up to that offset.
+//
+// A nil *Growths is valid, and has no entries.
+type Growths [][]int64
+
+// A GrowthWait says that a reader must process a parent partition up to an offset before it may read an added one. The
+// zero value means that it need not wait.
+type GrowthWait struct {
+	Parent int
+	Before int64 // the parent's end offset when the partitions were added
+}
+
+// IsZero reports whether there is nothing to wait for.
+func (w GrowthWait) IsZero() bool { return w == GrowthWait{} }
+
+// WaitOf returns what a reader must finish before it may read a partition. hasUnread reports whether the reader has
+// records left in a parent before an offset. A parent has a lower number than its child, so there is no cycle.
+func (g *Growths) WaitOf(partition int, hasUnread func(parent int, before int64) bool) GrowthWait {
+	if g == nil {
+		return GrowthWait{}
+	}
+
+	for _, ends := range *g {
+		parent := partition % len(ends)
+		if parent != partition && hasUnread(parent, ends[parent]) {
+			return GrowthWait{Parent: parent, Before: ends[parent]}
+		}
+	}
+	return GrowthWait{}
+}
+
+// After returns the growths of a topic whose partitions end at the given offsets, once it has more partitions.
+// findConsumerBehind returns the name of a consumer that has records to process, or "".
+//
+// Unless the new number is a multiple, keys also move between the old partitions. Those cannot be held back, because
+// the holder of a lease reads on by offset. After therefore fails with CodeInvalidArgument if a consumer is behind.
+func (g *Growths) After(ends []int64, partitions int, findConsumerBehind func() string) (*Growths, error) {
+	if partitions%len(ends) == 0 {
+		var earlier Growths
+		if g != nil {
+			earlier = *g
+		}
+		return new(append(slices.Clip(earlier), ends)), nil
+	}
+
+	if consumer := findConsumerBehind(); consumer != "" {
+		return nil, newUnorderedGrowthError(consumer, len(ends), partitions)
+	}
+	return g, nil
+}
+
+func newUnorderedGrowthError(consumer string, from, to int) *Error {
+	advice := "wait until it has caught up"
+	if multiple := NextMultiple(from, to); multiple <= MaxPartitions {
+		advice = fmt.Sprintf("choose a multiple of %d, such as %d, which keeps the order, or %s", from, multiple, advice)
+	}
+
+	return &Error{
+		Code:    CodeInvalidArgument,
+		Pointer: "/partitions",
+		Detail: fmt.Sprintf("the consumer %q is behind, so with %d partitions it could get a key's new records before "+
+			"the older ones; %s; if nobody uses that consumer any more, remove it with oncelog consumers delete",
+			consumer, to, advice),
+	}
+}
+
+// NextMultiple returns the lowest multiple of a topic's number of partitions that is not below wanted.
+func NextMultiple(partitions, wanted int) int {
+	return (wanted + partitions - 1) / partitions * partitions
+}
+
+// ErrRoutingOutdated is the cause of the error for an append whose [Append.RoutedWith] is outdated.
+var ErrRoutingOutdated = errors.New("the server has routed the append with an outdated number of partitions")
+
+// CheckRouting fails if the client or the server has chosen the append's partition with another number of partitions
+// than the topic has. After a growth, the records would lie behind the offset for which the added partitions wait, so
+// later records with their keys could overtake them.
+func (a *Append) CheckRouting(partitions int) error {
+	if a.RoutedWith == 0 || a.RoutedWith == partitions {
+		return a.CheckPartitionCount(partitions)
+	}
+
+	return &Error{
+		Code:   CodeNotReady,
+		Detail: "partitions were added during the request; send it again",
+		Err:    ErrRoutingOutdated,
+	}
+}
