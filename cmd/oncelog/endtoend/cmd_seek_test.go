@@ -2,10 +2,12 @@ package endtoend
 
 import (
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -104,5 +106,40 @@ func TestSeekSaysThatItHasCreatedAConsumer(t *testing.T) {
 	said = g.startCommand("consumers", "seek", "t", "biling", "--to", "latest").wait(exitOK)
 	if strings.Contains(said, "created") {
 		t.Errorf("the second seek says %q, want no word of a new consumer", said)
+	}
+}
+
+func TestSeekThatIsRefusedAsAWholeSaysNothingOfMovedPartitions(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 4, openapi.TopicConfig{})
+	refusedPath := "/partitions/" // of every commit
+	var mu sync.Mutex
+	url := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Method != http.MethodPut || !strings.Contains(r.URL.Path, refusedPath) {
+			return false
+		}
+
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusForbidden)
+		fmt.Fprint(w, `{"status":403,"code":"forbidden","detail":"no","outcome":"not-applied"}`)
+		return true
+	})
+	mentionsMoves := func() bool {
+		output := wantExitWithEnv(t, nil, exitFailure, "forbidden", "consumers", "seek", "t", "c", "--to", "earliest", "--url", url)
+		return strings.Contains(output, "may have been moved")
+	}
+
+	if mentionsMoves() {
+		t.Error("a seek that has moved nothing says that it may have")
+	}
+
+	mu.Lock()
+	refusedPath = "/partitions/3"
+	mu.Unlock()
+	if !mentionsMoves() {
+		t.Error("a seek that has moved some partitions does not say so")
 	}
 }

@@ -19,6 +19,13 @@ const since = (time) => (time === null ? "never" : ago(time));
 const longestName = 24;
 const shortName = (member) => (member.length > longestName ? `${member.slice(0, 8)}…${member.slice(-4)}` : member);
 
+function leasedTo({ holder, waitsFor }, isPushed) {
+  if (waitsFor !== undefined) {
+    return `waits until partition ${waitsFor.partition} reaches offset ${count(waitsFor.offset)}`;
+  }
+  return isPushed ? "a push" : shortName(holder ?? "no worker");
+}
+
 // A push or a worker holds a partition only while it has records, so a consumer without holders may be in good health.
 function readBy(c) {
   if (c.push) {
@@ -164,7 +171,7 @@ export function consumer(topic, name) {
     name: "partitions", key: (p) => p.partition, empty: "This consumer has no position yet.", cards: true,
     columns: [
       { id: "partition", name: "Partition", text: (p) => `${p.partition}`, to: (p) => ["topics", topic, p.partition] },
-      { id: "holder", name: "Leased to", text: (p) => (pushed ? "a push" : shortName(p.holder ?? "no worker")) },
+      { id: "holder", name: "Leased to", text: (p) => leasedTo(p, pushed) },
       { id: "expires", name: "Lease expires", text: (p) => (p.expiresAt === null ? "–" : until(p.expiresAt)), wide: true },
       { id: "next", name: "Next offset", by: (p) => p.nextOffset, text: (p) => count(p.nextOffset) },
       { id: "lag", name: "Lag", by: (p) => p.lag, text: (p) => count(p.lag) },
@@ -181,7 +188,9 @@ export function consumer(topic, name) {
   const expectation = h("span");
   const [mark, unmark] = [true, false].map((wanted) => scheduleButton(topic, name, wanted, report, refresh));
   const schedule = h("p", { class: "muted small links", id: "consumer-schedule", hidden: true }, expectation, mark, unmark);
-  const positions = panel("Positions", overall.element, schedule, report, list.element);
+  const waits = h("p", { class: "muted small", id: "consumer-waits", hidden: true },
+    "Partitions were added to this topic. To keep each key in order, an added partition waits for the older records of its keys.");
+  const positions = panel("Positions", overall.element, schedule, waits, report, list.element);
   const foreign = needsScope("inspect", "This consumer belongs to another caller. To show its positions and dead letters, the page");
   const ifForeign = (error) => {
     if (error.code !== "forbidden") {
@@ -213,6 +222,7 @@ export function consumer(topic, name) {
       setText(expectation, about.scheduled ? `This consumer is marked as scheduled, so records can wait ${pushed ? "during a pause" : "for it"} without raising a warning.`
         : "The server warns when records wait too long for a worker. If this consumer only runs periodically, mark it as scheduled.");
       setAttribute(list.element, "data-readonly", !admin);
+      waits.hidden = about.partitions.every((p) => p.waitsFor === undefined);
       list.show(about.partitions);
       const sending = await sender.read(signal);
       const attempts = sending.attempts ?? [];

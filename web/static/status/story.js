@@ -90,10 +90,12 @@ export function story(topic, position, name, changed) {
         setText(sentence, says.sentence);
         isDeadLetter = now.state === "dead-letter";
 
-        const { behind, blockedBy, retriedTo } = now;
-        if (linked !== `${behind} ${blockedBy} ${retriedTo}`) {
-          linked = `${behind} ${blockedBy} ${retriedTo}`;
+        const { behind, blockedBy, retriedTo, waitsFor } = now;
+        const relations = JSON.stringify([behind, blockedBy, retriedTo, waitsFor]);
+        if (linked !== relations) {
+          linked = relations;
           replace(related,
+            waitsFor !== undefined && ` Its partition was added to the topic, and waits until partition ${waitsFor.partition} reaches offset ${count(waitsFor.offset)}, to keep each key in order.`,
             behind !== undefined && [" It is waiting behind ", storyLink(behind), ", which has the same key."],
             blockedBy !== undefined && [" The push is blocked by ", storyLink(blockedBy), ", which keeps failing."],
             retriedTo !== undefined && [" It was copied to the retry topic ", link(h("code", null, retriedTo), "topics", retriedTo), ", which shows whether a worker has processed it."]);
