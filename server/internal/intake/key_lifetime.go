@@ -9,7 +9,7 @@ import (
 )
 
 // maxImportKeyLifetime covers a yearly import, because a run renews the keys that have half of their time left.
-// Without a limit, the keys of a deleted topic would stay for good.
+// Without a limit, some keys of a deleted topic would stay for good.
 const maxImportKeyLifetime = 800 * 24 * time.Hour
 
 // recordKeysLifetime returns the minimum time for which the per-record idempotency keys are remembered.

@@ -13,6 +13,7 @@
 //   - Runs are arranged in a trie by hash prefix (trie.go), and new ones enter at the root. When a node has
 //     eight runs, they are merged in the background and split among its eight children by the next three bits
 //     of the hash (merge.go).
+//   - A run is rewritten if many of its keys belong to deleted topics (deleted_topics.go).
 //
 // A lookup follows one path through the trie, and tests up to seven filters per level. Eight times as many keys
 // add one level. Runs are about the same size at every level, so the time, memory and disk space for one merge

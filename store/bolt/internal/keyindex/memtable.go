@@ -20,6 +20,8 @@ type Table struct {
 	bytes       int             // approximate size of the keys once they are flushed to disk
 	firstExpiry int64           // no key in the table expires before this time (Unix ms)
 
+	hasManyDeletedKeys bool // see [Index.NoticeDeletions]
+
 	scratch Entry
 }
 
