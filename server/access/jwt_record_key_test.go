@@ -124,6 +124,18 @@ func TestRecordKeyBindsTheSubjectsOfOtherGrants(t *testing.T) {
 	}
 }
 
+func TestRecordKeyOfOneTopicBindsOtherGrantsOnlyThere(t *testing.T) {
+	t.Parallel()
+	e, strict := newEnv(t), withRecordKey("user:{sub}", shopGrant("produce:inbox$"))
+	strict.JWT.Require = []string{"role=user"}
+	e.allowJWTs(strict)
+	e.allowJWTs(shopGrant("produce"))
+
+	anna := e.authenticate(bearer(shopToken("anna")))
+	wantKeys(t, anna, "inbox", "user:anna")
+	wantKeys(t, anna, "inboxes", sampleKeys)
+}
+
 func TestSubjectOfAnotherIssuerNeedsARecordKeyOfItsOwn(t *testing.T) {
 	t.Parallel()
 	e, users := newEnv(t), withRecordKey("user:{sub}", shopGrant("produce", "inbox."))
@@ -169,6 +181,8 @@ func TestServiceMustNotAcceptTheSubjectsOfARecordKey(t *testing.T) {
 		"every subject":       {service("admin", "inbox.red.", "sub=*"), true},
 		"a further condition": {service("produce", "inbox.", "role=import"), false},
 		"other topics":        {service("produce", "inbox.red.out."), false},
+		"one of the topics":   {withName("service", shopGrant("produce:inbox.red.in.a$")), true},
+		"one other topic":     {withName("service", shopGrant("produce:inbox.red$")), false},
 		"only reading":        {service("consume", "inbox."), false},
 	} {
 		for _, order := range [][2]access.Grant{{strict, c.service}, {c.service, strict}} {

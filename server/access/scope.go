@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/oncelog/oncelog/server/internal/jwt"
 )
 
 // Scope is a bit set of permissions.
@@ -79,7 +81,7 @@ func (s Scope) String() string { return strings.Join(s.Names(), ",") }
 
 // EndOfName ends a prefix that covers only the topic with exactly that name, as in "consume:payments$". No topic's name
 // has this character.
-const EndOfName = "$"
+const EndOfName = jwt.EndOfName
 
 // A permission gives scopes for the topics whose names begin with a prefix. The empty prefix covers all topics.
 type permission struct {

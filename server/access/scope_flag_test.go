@@ -1,6 +1,7 @@
 package access_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -43,21 +44,45 @@ func TestNameInTheScopeFlagMeansOneTopic(t *testing.T) {
 	}
 }
 
-func TestScopesOfAGrantForJWTsHaveOnlyPrefixes(t *testing.T) {
+func TestNameInAGrantForJWTsMeansOneTopic(t *testing.T) {
 	t.Parallel()
+	flag := []string{"consume:pay", "produce:inbox*", "consume:notes.{sub}.all", "consume:feed.{sub}."}
 	e := newEnv(t)
 	g := shopGrant("")
-	g.SetScopesFromFlag([]string{"consume:pay", "produce:inbox*"})
+	g.SetScopesFromFlag(flag)
 	e.allowJWTs(g)
 
-	anna := e.authenticate(bearer(shopToken("anna")))
-	wantRights(t, anna, "payments", "consume")
-	wantRights(t, anna, "inboxes", "produce")
-	if got := strings.Join(g.ScopesForFlag(), ","); got != "consume:pay*,produce:inbox*" {
-		t.Errorf("the scopes are shown as %s, want both as prefixes", got)
+	token := shopToken("anna")
+	anna := e.authenticate(bearer(token))
+	for _, caller := range []*access.Caller{anna, e.callerOfTicket(token, anna)} {
+		for topic, want := range map[string]bool{
+			"pay": true, "notes.anna.all": true, "feed.anna.news": true,
+			"payments": false, "pay.eu": false, "notes.anna.allergies": false, "notes.ben.all": false,
+		} {
+			if got := caller.MayTopic(access.Consume, topic) == nil; got != want {
+				t.Errorf("reading %s is allowed: %t, want %t", topic, got, want)
+			}
+		}
 	}
+	wantRights(t, anna, "inboxes", "produce")
 
-	for _, scope := range []string{"produce:inbox$", "inspect"} {
+	if got := g.ScopesForFlag(); !slices.Equal(got, flag) {
+		t.Errorf("the scopes are shown as %q, want them unchanged", got)
+	}
+}
+
+func TestStoredGrantForJWTsKeepsItsPrefix(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	e.allowJWTs(shopGrant("consume:pay"))
+
+	wantRights(t, e.authenticate(bearer(shopToken("anna"))), "payments", "consume")
+}
+
+func TestBadScopesOfSubjects(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t)
+	for _, scope := range []string{"inspect", "consume:notes.{sub}$", "consume:notes.{sub}.a/b$"} {
 		if _, err := e.file.AllowJWTs(shopGrant(scope), e.now()); err == nil {
 			t.Errorf("subjects got the scope %s, want an error", scope)
 		}

@@ -10,6 +10,10 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
+// EndOfName ends a prefix that covers only the topic with exactly that name. Such a prefix is matched like any other,
+// against the topic's name followed by this character.
+const EndOfName = "$"
+
 var (
 	// placeholder includes the dot that must follow a claim. Without it, the prefix of "anna" would also cover the
 	// topics of "annabel".
@@ -81,6 +85,9 @@ func MayShareTopics(a, b string) bool {
 	for a != "" && b != "" {
 		switch {
 		case a[0] == '*' || b[0] == '*':
+			if endsBeforeNextDot(a) || endsBeforeNextDot(b) {
+				return false
+			}
 			_, a, _ = strings.Cut(a, ".")
 			_, b, _ = strings.Cut(b, ".")
 		case a[0] == b[0]:
@@ -90,6 +97,12 @@ func MayShareTopics(a, b string) bool {
 		}
 	}
 	return true
+}
+
+// endsBeforeNextDot reports whether the rest of a prefix is the end of one topic's name, and lacks the dot that follows a
+// {CLAIM}.
+func endsBeforeNextDot(rest string) bool {
+	return strings.HasSuffix(rest, EndOfName) && !strings.Contains(rest, ".")
 }
 
 // valueInPrefix returns how a claim's value is written in a topic's name. Different values never give the same text.
