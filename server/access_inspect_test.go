@@ -42,6 +42,19 @@ func TestInspectSeesOtherCallersConsumersButCannotChangeThem(t *testing.T) {
 	}
 }
 
+func TestInspectSeesAnotherCallersProducerByName(t *testing.T) {
+	t.Parallel()
+	const till = "/producers/till-1"
+	e := newAuthEnv(t)
+	e.do("PUT", till, "", e.token(t, "till", "produce")).wantStatus(201)
+
+	support := e.grant(t, access.Grant{Name: "support", Scopes: []string{"inspect", "produce"}})
+	e.get(till, support).wantStatus(200)
+	e.get(till+"?owner=true", support).wantProblem("forbidden")
+	e.do("PUT", till, "", support).wantProblem("forbidden")
+	e.do("DELETE", till, "", support).wantProblem("forbidden")
+}
+
 func TestInspectSeesNoSecretAndNoResponse(t *testing.T) {
 	t.Parallel()
 	e := newAuthEnv(t, withWebhooks)
