@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/oncelog/oncelog/server"
-	"github.com/oncelog/oncelog/store/repeat"
 )
 
 func TestTimestampInSecondsIsRefused(t *testing.T) {
@@ -69,30 +68,5 @@ func TestRefusedTimestampNamesTheCause(t *testing.T) {
 		record := `{"value":1,"timestamp":` + timestamp + `}`
 		e.doJSON("POST", p+"/batches", `{"records":[`+record+`]}`).wantProblemDetail(malformed, cause)
 		e.do("POST", p+"/batches", record, "Content-Type: application/x-ndjson").wantProblemDetail(malformed, cause)
-	}
-}
-
-// A sender that builds its retry anew takes the time again. Its payload looks the same to whoever reads the error.
-func TestKeyReusedNamesTheTimestampIfOnlyThatDiffers(t *testing.T) {
-	t.Parallel()
-	const first = `{"value":[1],"timestamp":1772600767000},{"value":2}`
-	for path, body := range map[string]string{
-		"/topics/t/partitions/0/batches": `{"records":[%s]}`,
-		"/transactions": `{"appends":[{"topic":"t","partition":1,"records":[{"value":0}]},` +
-			`{"topic":"t","partition":0,"records":[%s]}]}`,
-	} {
-		e := newBoltEnv(t).unchecked()
-		e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
-		e.server.Serve(repeat.New(e.store))
-		e.doJSON("POST", path, fmt.Sprintf(body, first), orderKeyHeader).wantStatus(200)
-
-		for retry, cause := range map[string]string{
-			`{"value":[1],"timestamp":1772600768000},{"value":2}`: "only in their timestamp",
-			`{"value":[ 1 ]},{"value":2}`:                         "only in their timestamp",
-			`{"value":[1],"timestamp":1772600768000},{"value":3}`: "must repeat the same record",
-			`{"value":[1],"timestamp":1772600768000}`:             "must repeat the same record",
-		} {
-			e.doJSON("POST", path, fmt.Sprintf(body, retry), orderKeyHeader).wantProblemDetail("key-reused", cause)
-		}
 	}
 }

@@ -209,7 +209,7 @@ func (o *originalSearch) visit(b *fetchedBatch) error {
 // is the producer's next sequence number.
 func (o *originalSearch) checkSameRecords(nextSeq int64) error {
 	slices.Reverse(o.records)
-	if !(recordComparison{}).sameRecords(&o.Batch, o.records, o.Producer.BaseSeq) {
+	if !(recordComparison{}).compareRecords(&o.Batch, o.records, o.Producer.BaseSeq).IsZero() {
 		return newSequenceReusedError(o.Append, o.firstOffset)
 	}
 	if len(o.records) == int(o.Batch.Count) {

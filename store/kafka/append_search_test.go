@@ -159,7 +159,7 @@ func TestReusedKeyIsRefusedIfOnlyAHeaderOrTheTimestampDiffers(t *testing.T) {
 		if first != nil || retry != nil || store.CodeOf(other) != store.CodeKeyReused {
 			t.Errorf("%s: got %v, %v and %v; want two successes and key-reused", key, first, retry, other)
 		}
-		if refusal, ok := errors.AsType[*store.Error](other); ok && key == "no timestamp" && !refusal.OnlyTimestampsDiffer {
+		if refusal, ok := errors.AsType[*store.Error](other); ok && key == "no timestamp" && refusal.Difference != (store.Difference{Timestamp: true}) {
 			t.Errorf("%s: got %v, want it to say that only the timestamps differ", key, other)
 		}
 	}

@@ -181,7 +181,7 @@ func (r *recordComparison) compareWithBatch(log logID, b *store.StoredBatch, dup
 			r.remaining -= jsonCostPerByte * len(stored.Value)
 		}
 		if !mayDifferInFormatting || !sameJSONText(d.value, stored.Value) {
-			r.addConflict(int(d.unit), int(d.index), log, d.offset)
+			r.addConflict(int(d.unit), int(d.index), log, d.offset, store.Difference{RecordKey: !hasSameKey, Value: hasSameKey})
 		}
 	}
 	return nil
