@@ -25,16 +25,31 @@ func (f Fence) Check(principal string, current *NameClaim) error {
 	switch {
 	case current == nil:
 		return newFenceRefusal(nil,
-			"no named producer has the id %d; its name was deleted or lost, or it never had one", f.ID)
+			"no named producer has the id %d; its name was deleted, or lost as in a restore, or it never had one", f.ID)
 	case current.Owner != principal:
 		return NotOwner(f.ID)
 	case f.Epoch < current.Epoch:
-		return newFenceRefusal(new(current.Epoch), "epoch %d has been replaced by epoch %d", f.Epoch, current.Epoch)
+		return newFenceRefusal(new(current.Epoch), "%s", describeReplacedClaim(f.Epoch, current.Epoch))
 	case f.Epoch > current.Epoch:
 		return newFenceRefusal(new(current.Epoch),
 			"epoch %d was never claimed; the name is at epoch %d", f.Epoch, current.Epoch)
 	}
 	return nil
+}
+
+// MinRestoreGap is the least that a restore adds to the epochs of named producers. A claim adds 1.
+const MinRestoreGap = 1 << 32
+
+// describeReplacedClaim explains why an earlier epoch of a named producer is fenced.
+func describeReplacedClaim(epoch, current int64) string {
+	replaced := fmt.Sprintf("epoch %d has been replaced by epoch %d", epoch, current)
+
+	// The gap counts from the epoch in the backup, and the producer may have claimed its name again since.
+	if current-epoch < MinRestoreGap/2 {
+		return replaced
+	}
+	return replaced + ", because the store was restored from a backup; " +
+		"unless another instance is running, restart the producer, so that it claims its name again"
 }
 
 func newFenceRefusal(currentEpoch *int64, format string, args ...any) error {

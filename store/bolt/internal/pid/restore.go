@@ -5,12 +5,13 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/bolt/internal/row"
 	"github.com/oncelog/oncelog/store/sequence"
 )
 
 // maxSkippedIDs is an exclusive upper bound on the number of producer IDs that a restore skips.
-const maxSkippedIDs = 1<<32 + 1<<38
+const maxSkippedIDs = store.MinRestoreGap + 1<<38
 
 // RandomRestoreGap returns how many producer IDs a restored store skips. The store adds the same amount to the
 // epochs of named producers, to lease generations and to topic versions.
@@ -21,7 +22,7 @@ const maxSkippedIDs = 1<<32 + 1<<38
 // the same backup, and with IDs that the original issued after its own random skips or after shared blocks, which
 // are as wide as a skip. A lost ID of a shared block can fall into a new one, but that has another secret, so its
 // owner is refused. The ID space allows a chain of 60,000 restores.
-func RandomRestoreGap() int64 { return 1<<32 + rand.Int64N(1<<38) }
+func RandomRestoreGap() int64 { return store.MinRestoreGap + rand.Int64N(1<<38) }
 
 // SkipAfterRestore reserves gap IDs after the last block in a restored bbolt file, so that they are never issued.
 // The store must not be open.
