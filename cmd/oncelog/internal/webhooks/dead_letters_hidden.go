@@ -99,6 +99,10 @@ func CountDeadLettersOfTopic(ctx context.Context, client *producer.Client, topic
 	}
 
 	origins, originsErr := findOriginsOfDeadLetters(ctx, client, topic)
+	if errors.Is(originsErr, producer.CodeForbidden) {
+		// The caller may only write. It can delete nothing but a stream, and no dead letters are ever shown to it.
+		return DeadLetterCount{}
+	}
 	origins[topic] = true
 
 	consumers, consumersErr := fanout.Map(ctx, slices.Sorted(maps.Keys(origins)),
