@@ -143,8 +143,9 @@ class RecreatedTopicTest(StoppedClockCase):
             self.assert_spread_over(3, log, topic)
             self.now += 3600
 
-    def test_missing_topic_keeps_a_recent_count(self):
-        known, missing = _reconcile(None, TopicMetadata(6, 1, 0, topic_id="a")), TopicMetadata(3, 1, 0, exists=False)
+    def test_missing_topic_of_a_gateway_keeps_a_recent_count(self):
+        known = _reconcile(None, TopicMetadata(6, 1, 0, in_kafka=True, topic_id="a"))
+        missing = TopicMetadata(3, 1, 0, in_kafka=True, exists=False)
         self.assertEqual(_reconcile(known, missing).partitions, 6)
         self.now += 61
         self.assertEqual(_reconcile(known, missing).partitions, 3)
@@ -200,6 +201,16 @@ class AutoCreateTest(StoppedClockCase):
                 self.log.create_topic(topic, 3)
 
                 self.assertEqual(write(log, topic, KEY_OF_LAST_PARTITION).partition, 2)
+
+    def test_send_creates_a_deleted_topic_again_after_a_restart(self):
+        """The restart ends the pause in which no append creates the topic."""
+        topic, log = self.topic(partitions=3), self.client(self.server.url)
+        send(log, topic, KEY_OF_LAST_PARTITION)
+        self.log.delete_topic(topic)
+        self.server.kill()
+        self.server.start()
+
+        self.assert_spread_over(1, log, topic)
 
     def test_no_record_is_routed_while_the_server_would_not_create_its_topic(self):
         """The topic could return between the lookup and the write, and would then accept the wrong partition."""

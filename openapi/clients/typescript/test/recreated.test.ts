@@ -113,6 +113,17 @@ for (const [method, write] of Object.entries(writes)) {
   }
 }
 
+// The restart ends the pause in which no append creates the topic.
+test("send creates a deleted topic again after a restart", async () => {
+  const [log, name] = [autoCreating.client(), await autoCreating.topic("restarted", [], { partitions: 3 })];
+  await sendKeys(log, name);
+  await autoCreating.client().deleteTopic(name);
+  await autoCreating.server.kill();
+  await autoCreating.server.start();
+
+  assert.deepEqual(new Set(await sendKeys(log, name)), new Set([0]));
+});
+
 // The topic could return between the lookup and the write, and would then accept the wrong partition.
 test("no record is routed while the server would not create its topic", async (t) => {
   const [counted, name] = [t.mock.fn(fetch), await autoCreating.topic("paused", [], { partitions: 3 })];
