@@ -197,6 +197,7 @@ func TestFailedSharedRequestIsRetriedAlone(t *testing.T) {
 		"wrong response": {fault: fault{wrongResponse: true}},
 		"proxy refuses":  {fault: fault{status: http.StatusForbidden}},
 		"rate limit":     {fault: fault{code: producer.CodeRateLimited, retryAfter: "3"}, minWait: 3 * time.Second},
+		"not ready":      {fault: fault{code: producer.CodeNotReady}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inWorld(t, func(t *testing.T, w *world) {

@@ -151,3 +151,21 @@ func TestRefusedResultsRepeatFewCalls(t *testing.T) {
 		}
 	})
 }
+
+func TestFieldThatTheServerLacksMakesNoDeadLetter(t *testing.T) {
+	withVirtual(t, 1, func(t *testing.T, v *virtualServer) {
+		v.createTopic("failed", 1)
+		v.send(0, "a", "b", "c")
+		v.rewriteBodies(`"partitionCount"`, `"newField"`)
+
+		worker := consumer.Consumer{DeadLetterTopic: "failed", MaxAttempts: 1}
+		_, err := v.transformAll(worker, func(r producer.Stored) producer.Record {
+			return producer.Record{Topic: "out", Key: r.Key}
+		})
+
+		if !errors.Is(err, producer.CodeMalformedRequest) {
+			t.Errorf("the worker ended with %v, want the server's refusal", err)
+		}
+		v.wantDistinctRecords("failed", 0)
+	})
+}

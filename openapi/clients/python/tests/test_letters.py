@@ -1,9 +1,12 @@
 """Dead letters, the story of a record, and erasing."""
 
 import time
+from collections.abc import Callable
 from unittest import mock
 
 from test_worker import Case
+
+from oncelog import Request, Response
 
 SECRET = "whsec_c2VjcmV0IG9mIGFuIGV4YW1wbGUgb2YgYSB0ZXN0"
 
@@ -36,6 +39,20 @@ class LetterTest(Case):
         self.assertEqual(self.log.story(topic, partition=0, offset=0)["consumers"][0]["state"], "dismissed")
         self.assertEqual(self.log.dismiss_all_dead_letters(topic, "c"), {"dismissed": 2})
         self.assertEqual(self.open_offsets(topic), [])
+
+    def test_field_that_the_server_lacks_makes_no_dead_letter(self) -> None:
+        topic, results, dead = self.topic(values=[0, 1]), self.topic("results"), self.topic("dead")
+        self.log.close_topic(topic)
+
+        def add_field(request: Request, send: Callable[[Request], Response]) -> Response:
+            request.body = request.body.replace(b'"valueText":"result"', b'"newField":1,"valueText":"result"')
+            return send(request)
+
+        log = self.client(self.server.url, intercept=add_field)
+        with self.assertCode("malformed-request"):
+            log.transform(topic, "c", lambda _, tx: tx.send(results, "result"), dead_letter_topic=dead, max_attempts=1)
+
+        self.assertEqual(self.values(dead), [])
 
     def test_letters_of_one_record_key(self):
         topic = self.topic()

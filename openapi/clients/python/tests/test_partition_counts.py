@@ -8,14 +8,15 @@ from itertools import product
 from typing import Any
 from unittest import mock
 
-from intercepts import before, json_of, lost, respond
+from intercepts import after, before, json_of, lost, respond
 from test_calls import Case
 from test_recreated_topics import Gateway
 
-from oncelog import Client, Error, Request, Response
+from oncelog import Client, Error, Record, Request, Response, Transaction
 from oncelog._record import partition_of
 
 KEYS = [f"key {n}" for n in range(40)]
+NOT_READY = {"code": "not-ready", "detail": "partitions were added", "outcome": "not-applied", "retryable": True}
 
 
 def is_batch(request: Request) -> bool:
@@ -269,3 +270,35 @@ class PartitionCountTest(Case):
         with self.assertRaisesRegex(ValueError, "has 4 partitions; say which one to read"):
             list(follower)
         self.assertEqual([record.value for record in of_partition_0], [3])
+
+    def test_transform_outgrows_one_transaction_without_a_refusal(self) -> None:
+        """The server would refuse a transaction with too many partitions, and so fail its health check."""
+        source, topic, codes = self.topic("-in", values=range(300)), self.topic(partitions=64), set[str]()
+        self.log.close_topic(source)
+        log = self.warm_client(topic, intercept=after(lambda _, response: codes.add(json_of(response).get("code"))))
+        self.grow(topic, 256)
+
+        def handle_with_many_keys(record: Record, tx: Transaction) -> None:
+            for n in range(5):
+                tx.send(topic, record.value, key=f"{record.value}.{n}")
+
+        log.transform(source, "c", handle_with_many_keys)
+
+        self.assertEqual(len(self.values(topic)), len(KEYS) + 1500)
+        self.assertEqual(codes, {None, "offset-mismatch"})
+
+    def test_write_is_repeated_if_a_growth_has_overtaken_it(self) -> None:
+        topic, writes = self.topic(partitions=2), list[tuple[str, object, bytes]]()
+
+        def refuse_first_attempts(request: Request, send: Callable[[Request], Response]) -> Response:
+            if request.method != "POST":
+                return send(request)
+            writes.append((request.target, request.headers.get("Idempotency-Key"), request.body))
+            return respond(503, json=NOT_READY) if len(writes) % 2 else send(request)
+
+        log = self.client(self.server.url, intercept=refuse_first_attempts)
+        log.append(topic, 0, key="a")
+        log.append_each(topic, [1, 2], idempotency_key_from="digest", key="a")
+
+        self.assertEqual(writes[0::2], writes[1::2])
+        self.assertEqual(self.values(topic), [0, 1, 2])

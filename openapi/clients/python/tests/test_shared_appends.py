@@ -238,6 +238,17 @@ class ThreadsTest(SharingCase):
         self.assertEqual([error.code for error in errors], ["producer-fenced"] * 2)
         self.assertEqual((self.proxy.shared, self.values(self.name)), ([["a", "b"]], []))
 
+    def test_items_that_a_growth_has_overtaken_are_repeated_with_their_keys(self):
+        log = self.sharing_client()
+        errors = [{"pointer": f"/appends/{n}", "detail": "not-ready: partitions were added"} for n in range(2)]
+        problem = {**RATE_LIMITED, "code": "not-ready", "detail": "partitions were added", "errors": errors}
+        self.proxy.on_shared = lambda: (503, {}, json.dumps(problem).encode())
+
+        self.together(log, {"a": 1, "b": 2})
+
+        self.assertCountEqual(self.proxy.alone, [("a", None), ("b", None)])
+        self.assertCountEqual(self.values(self.name), [1, 2])
+
     def test_no_retry_comes_before_retry_after_or_after_the_deadline(self):
         log = self.sharing_client()
         self.proxy.on_shared = lambda: (429, {"Retry-After": "3600"}, json.dumps(RATE_LIMITED).encode())

@@ -31,6 +31,19 @@ test("dead letters are listed and dismissed", async () => {
   assert.deepEqual(await openOffsets(name), []);
 });
 
+test("a field that the server lacks makes no dead letter", async () => {
+  const [name, results, deadLetterTopic] = [await topic("newer", [0, 1]), await topic("newer-results"), await topic("newer-dead")];
+  await client().closeTopic(name);
+  const addField: typeof fetch = (url, init) =>
+    fetch(url, { ...init, body: init?.body?.toString().replace('"valueText":"result"', '"newField":1,$&') ?? null });
+
+  const options = { ...stoppable(), deadLetterTopic, maxAttempts: 1 };
+  const transform = new Client(server.url, { fetch: addField }).transform(name, "c", (_, tx) => tx.send(results, "result"), options);
+
+  await assert.rejects(transform, { code: "malformed-request" });
+  assert.deepEqual(await all(client().read(deadLetterTopic)), []);
+});
+
 test("the dead letters of one record key are listed and dismissed", async () => {
   const [log, name] = [client(), await topic("by-key")];
   for (const key of ["a&b", "ben", "a&b"]) await log.append(name, 1, { key });

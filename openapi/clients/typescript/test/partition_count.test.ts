@@ -250,3 +250,33 @@ test("a follower without a partition fails after a growth", async (t) => {
   await assert.rejects(all(follower), { name: "RangeError", message: /has 4 partitions; say which one to read/ });
   assert.equal((await all(ofPartition0)).length, 1);
 });
+
+// The server would refuse a transaction with too many partitions, and so fail its health check.
+test("a transform outgrows one transaction without a refusal", async (t) => {
+  const [{ log, line }, input] = [await knowing(t, "outgrown", 64), await topic("many-inputs", upTo(300))];
+  const statuses = new Set<number>();
+  line.respond = async (_, send) => {
+    const response = await send();
+    statuses.add(response.status);
+    return response;
+  };
+  await client().closeTopic(input);
+  await grow("outgrown", 256);
+
+  await log.transform<number>(input, "c", ({ value }, tx) => {
+    for (const n of upTo(5)) tx.send("outgrown", value, { key: `${value}.${n}` });
+  });
+
+  assert.equal((await values("outgrown")).length, keys.length + 1500);
+  assert.equal(statuses.has(422), false);
+});
+
+test("appendEach is repeated if a growth has overtaken it", async (t) => {
+  const [{ log, line }, attempts] = [await knowing(t, "each-overtaken", 2), [] as string[]];
+  const notReady = { code: "not-ready", detail: "partitions were added", outcome: "unknown", retryable: true };
+  line.respond = async ({ path, body }, send) => (attempts.push(path + body) === 1 ? Response.json(notReady, { status: 503 }) : send());
+
+  const { count } = await log.appendEach("each-overtaken", [1, 2], { idempotencyKeyFrom: "digest", key: "a" });
+
+  assert.deepEqual([count, attempts], [2, [attempts[0], attempts[0]]]);
+});

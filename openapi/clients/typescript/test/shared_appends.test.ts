@@ -300,3 +300,18 @@ test("in an edge function, the writes that earlier invocations have abandoned ho
   assert.equal(abandoned, 300);
   assert.equal((await log.append(name, padding)).offset, 1);
 });
+
+test("a write is repeated with its key if a growth has overtaken it", async (t) => {
+  const { line, log, append } = await sharingClient(t, "overtaken");
+  const notReady = { code: "not-ready", detail: "partitions were added", outcome: "not-applied", retryable: true };
+  const errors = upTo(2).map((n) => ({ pointer: `/appends/${n}`, detail: "not-ready: partitions were added" }));
+  line.onShared = async () => Response.json({ ...notReady, errors }, { status: 503 });
+  line.onAlone = async (send) => (line.alone.length === 1 ? Response.json(notReady, { status: 503 }) : send());
+
+  await log.append("overtaken", "lone");
+  await Promise.all([append("a"), append("b")]);
+
+  const [first, ...repeats] = line.alone.map(([key]) => key);
+  assert.deepEqual([line.shared, repeats.sort()], [[["a", "b"]], [first, "a", "b"].sort()]);
+  assert.deepEqual((await values("overtaken")).sort(), ["a", "b", "lone"]);
+});

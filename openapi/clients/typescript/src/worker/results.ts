@@ -2,7 +2,7 @@
 //
 // In `transform`, the records that the handler passes to `tx.send` are its "results". One transaction stores them with the commit. If
 // the server refuses that transaction, this file finds the record that is to blame.
-import { blamesContent, hasAnyCode, isRefusal, type OncelogError } from "../errors.js";
+import { blamesContent, hasAnyCode, isRefusal, OncelogError } from "../errors.js";
 import type { Outgoing } from "../record.js";
 import type { PartitionLease } from "./claim.js";
 import { type Commits, finishAll } from "./commit.js";
@@ -71,7 +71,7 @@ async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, coun
   } catch (error) {
     // Everything before the refused record has been committed, so it is now the batch's first. If its results are to blame, its
     // handler call counts as failed. The later results are discarded too, because records must be committed in order.
-    const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
+    const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error)) && !namesUnknownField(error);
     if (!isBadResult || job.options.deadLetterTopic === undefined) throw error;
     batch.failure = { error };
     batch.results = [];
@@ -81,6 +81,10 @@ async function commitBatch(job: Job, commits: Commits, batch: HandlerBatch, coun
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
 const blamesResultTopic = (error: unknown): boolean =>
   hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
+
+/** Tells whether the server does not know a field of a request, because it is older than this client. That is no record's fault. */
+const namesUnknownField = (error: unknown): boolean =>
+  error instanceof OncelogError && (error.problem?.errors ?? []).some(({ detail }) => detail.startsWith("unknown member"));
 
 /**
  * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and

@@ -5,10 +5,10 @@
 // of the record that caused it. results.ts sends the transactions.
 import { type Outgoing, route } from "../record.js";
 import type { TopicMetadata } from "../topics.js";
+import { maxDestinations } from "../transaction.js";
 import type { Job } from "./job.js";
 
-/** The server's limits for one transaction. A destination is a partition that gets records. */
-const maxDestinations = 100;
+/** The server's limit on the commits of one transaction. */
 export const maxCommits = 1_000;
 /** The size limit for a transaction's results. It leaves space for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
