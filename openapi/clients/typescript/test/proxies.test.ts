@@ -37,6 +37,17 @@ const intercept = (agent: Agent) => agent.compose((next) => (options, handler) =
 const agents: Record<string, () => Agent> = {
   interceptor: () => intercept(new AgentClass()),
   factory: () => new AgentClass({ factory: () => intercept(new AgentClass()) }),
+  "factory-with-the-default-name": () => {
+    const defaultFactory = () => intercept(new AgentClass());
+    return new AgentClass({ factory: defaultFactory });
+  },
+  // Like undici's own, this class keeps its option `factory` in an inner agent.
+  "inner-agent": () => {
+    const inner = new AgentClass({ factory: () => intercept(new AgentClass()) });
+    const dispatchKey = Object.getOwnPropertySymbols(AgentClass.prototype).find(({ description }) => description === "dispatch") as symbol;
+    class EnvHttpProxyAgent extends (Object.getPrototypeOf(AgentClass) as typeof AgentClass) {}
+    return Object.assign(new EnvHttpProxyAgent(), { [dispatchKey]: inner.dispatch.bind(inner) });
+  },
   subclass: () => {
     const { dispatch } = AgentClass.prototype as Agent;
     class TenantAgent extends AgentClass {}
