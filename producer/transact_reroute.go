@@ -97,7 +97,7 @@ func (tx *Tx) routeAgain(ctx context.Context) (hasMoved bool, err *Error) {
 			}
 		}
 
-		to, err := tx.p.routeWith(topics[r.topic], r.toRecord(), r.payloadBytes)
+		to, err := tx.routeWith(topics[r.topic], r.toRecord(), r.payloadBytes)
 		if err != nil {
 			return false, err
 		}
