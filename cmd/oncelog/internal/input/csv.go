@@ -2,11 +2,9 @@ package input
 
 import (
 	"bytes"
-	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,19 +17,22 @@ type csvReader struct {
 	lines *csvLines
 
 	// findHeader sets these fields.
-	columns     *csvColumns
-	dialect     csvDialect
-	headerLine  int  // with [Options.CSVColumns], the line of the first row
-	hasPreamble bool // the file has a line for Excel or PowerShell above its header
-	hasTitle    bool // rows above the header were skipped
+	columns        *csvColumns
+	ownNames       *csvNames // those of the file's header, or else of [Options.CSVColumns]
+	givenSeparator rune      // from the options or a line for Excel; otherwise 0
+	dialect        csvDialect
+	headerLine     int  // in a file without a header, the line of the first row
+	hasPreamble    bool // the file has a line for Excel or PowerShell above its header
+	hasTitle       bool // rows above the header were skipped
 	// hasSeparator is false if the header has a single column, and nothing says which separator the file uses.
 	hasSeparator bool
 
+	rowsRead     int
 	firstRowLine int
 	firstLabel   string // the first row's cell in a first column without a name
 	rowWidth     int    // the number of fields that the first row has, and all others must have; 0 before that row
 
-	ahead []csvRow // the first rows, which were read before any was returned
+	ahead []csvRow // those of the first rows that are read, but not yet returned
 	err   error    // returned once those are used up
 }
 
@@ -44,16 +45,17 @@ type csvRow struct {
 // errRowShape is the cause of all errors about a row that does not fit the header.
 var errRowShape = errors.New("each row must have the header's columns")
 
-// errAnotherTitle is the cause if a file with a title has its header a second time.
-var errAnotherTitle = errors.New("so the rows above it may be another title; if files were joined, import each on its own")
+// errAnotherTable is the cause if a file with a title seems to have a second header.
+var errAnotherTable = errors.New("keep only one table, without a title, and import each joined file on its own")
 
 // next returns the next row that is not empty, or io.EOF.
 func (c *csvReader) next() (csvRow, error) {
 	if c.columns == nil && c.err == nil {
-		if c.err = c.findHeader(); c.err == nil {
-			c.err = c.readAhead()
-			c.warnOfDoubtfulColumns()
-		}
+		c.err = c.findHeader()
+	}
+	if c.err == nil && len(c.ahead) == 0 && c.rowsRead < maxTitleRows {
+		c.err = c.readAhead()
+		c.warnOfDoubtfulColumns()
 	}
 
 	switch {
@@ -69,21 +71,16 @@ func (c *csvReader) next() (csvRow, error) {
 
 // readAhead checks the first rows, as far as they have arrived, and drops them all if one does not fit. A title that
 // was taken for the header shows only at the real header, and the lines between the two must not become records.
+// If they arrive slowly, they are returned before the same error.
 func (c *csvReader) readAhead() error {
-	for c.needsAnotherRow() || len(c.ahead) < maxTitleRows && c.lines.hasMore() {
-		previousEnd := c.lines.linesRead
+	for len(c.ahead) == 0 || c.hasOnlyOneLongRow() || c.rowsRead < maxTitleRows && c.lines.hasMore() {
 		row, err := c.readRow()
 		switch {
-		case err == nil && c.hasTitle && len(c.ahead) > 0 && row.line > previousEnd+1 && hasOnlyWords(row):
-			// Banks put a table of account details between the title and the real header, which has only words.
-			c.ahead = nil
-			return fmt.Errorf("line %d may begin another table than %s; keep only one table, without a title",
-				row.line, c.describeHeader())
-		case errors.Is(err, io.EOF) && len(c.ahead) == 1 && c.needsAnotherRow():
+		case errors.Is(err, io.EOF) && c.hasOnlyOneLongRow():
 			c.ahead = nil
 			return fmt.Errorf("line %d has %s, but %s has %d; quote any value with a separator, or delete the row's last one",
 				c.firstRowLine, countFields(c.rowWidth), c.describeHeader(), len(c.columns.names))
-		case errors.Is(err, errRowShape), errors.Is(err, errAnotherTitle), errors.Is(err, errInvalidCSV) && len(c.ahead) == 0:
+		case errors.Is(err, errRowShape), errors.Is(err, errAnotherTable), errors.Is(err, errInvalidCSV) && c.rowsRead == 0:
 			c.ahead = nil
 			return fmt.Errorf("%w%s", err, c.titleHint())
 		case err != nil:
@@ -94,22 +91,15 @@ func (c *csvReader) readAhead() error {
 	return nil
 }
 
-// hasOnlyWords reports whether none of a row's values is a number or a date, so that it could be a header.
-func hasOnlyWords(row csvRow) bool {
-	var values map[string]string
-	_ = json.Unmarshal(row.object, &values) // toJSON has written it
-	return !slices.ContainsFunc(slices.Collect(maps.Values(values)), numberOrDate().MatchString)
-}
-
-// needsAnotherRow reports whether readAhead must wait for a row. If the first is longer than the header, only the
-// second shows whether all rows end with a separator, or the first has one within a value.
-func (c *csvReader) needsAnotherRow() bool {
-	return len(c.ahead) == 0 || len(c.ahead) == 1 && c.rowWidth > len(c.columns.names)
+// hasOnlyOneLongRow reports whether the only row so far is longer than the header. Only the second shows whether all
+// rows end with a separator, or the first has one within a value.
+func (c *csvReader) hasOnlyOneLongRow() bool {
+	return c.rowsRead == 1 && c.rowWidth > len(c.columns.names)
 }
 
 // warnOfDoubtfulColumns names the fields if the first rows are in a form that a broken file can have too.
 func (c *csvReader) warnOfDoubtfulColumns() {
-	if len(c.ahead) == 0 {
+	if len(c.ahead) == 0 || c.ahead[0].line != c.firstRowLine {
 		return
 	}
 
@@ -128,6 +118,7 @@ func (c *csvReader) warnOfDoubtfulColumns() {
 
 // readRow returns the next row that has data.
 func (c *csvReader) readRow() (csvRow, error) {
+	previousEnd := c.lines.linesRead
 	fields, err := c.readDataFields()
 	if err != nil {
 		return csvRow{}, err
@@ -135,13 +126,26 @@ func (c *csvReader) readRow() (csvRow, error) {
 	if err := c.checkShape(fields); err != nil {
 		return csvRow{}, err
 	}
-
-	if c.lines.firstLine == c.firstRowLine && c.columns.names[0] == "" {
-		c.firstLabel = strings.TrimSpace(fields[0])
+	if err := c.checkStrayQuote(fields); err != nil {
+		return csvRow{}, err
 	}
 
-	c.warnIfRowsAreSwallowed(fields)
-	return csvRow{c.columns.toJSON(fields, len(c.lines.row)), c.lines.firstLine}, nil
+	// Banks put a table of account details between the title and the real header, which has only words.
+	followsGapBelowTitle := c.hasTitle && 0 < c.rowsRead && c.rowsRead < maxTitleRows && c.lines.firstLine > previousEnd+1
+	if followsGapBelowTitle && !slices.ContainsFunc(fields, numberOrDate().MatchString) {
+		return csvRow{}, fmt.Errorf("line %d may begin another table than %s; %w",
+			c.lines.firstLine, c.describeHeader(), errAnotherTable)
+	}
+
+	if c.rowsRead == 0 && c.columns.names[0] == "" {
+		c.firstLabel = strings.TrimSpace(fields[0])
+		if err := c.checkRowNumbers(); err != nil {
+			return csvRow{}, err
+		}
+	}
+
+	c.rowsRead++
+	return csvRow{c.columns.toJSON(fields), c.lines.firstLine}, nil
 }
 
 // readDataFields passes over empty rows, and over the preamble and the header of each file that was joined to the first.
@@ -155,17 +159,17 @@ func (c *csvReader) readDataFields() ([]string, error) {
 		switch {
 		case err != nil:
 			return nil, err
-		case isEmptyRow(fields):
 		case (hasSeveralColumns || c.hasPreamble) && isPreamble(c.lines.row):
 			mayBeHeader = true
-		case !mayBeHeader || !c.columns.areAllNamedIn(fields):
-			return fields, nil
+		case !mayBeHeader || !c.ownNames.areAllIn(fields):
+			return fields, c.checkSimilarHeader(fields)
 		case c.hasTitle:
-			return nil, fmt.Errorf("line %d repeats %s, %w", c.lines.firstLine, c.describeHeader(), errAnotherTitle)
-		case c.columns.areInOrderIn(fields):
+			return nil, fmt.Errorf("line %d repeats %s, so the rows above it may be another title; %w",
+				c.lines.firstLine, c.describeHeader(), errAnotherTable)
+		case c.ownNames.areInOrderIn(fields):
 			c.warn("line %d repeats the header, and is skipped", c.lines.firstLine)
 			mayBeHeader = hasSeveralColumns
-		case c.columns.countNames() == 1:
+		case len(c.ownNames.sorted) == 1:
 			return fields, nil
 		default:
 			return nil, fmt.Errorf("line %d has the names of the columns in another order than %s; "+
@@ -215,8 +219,7 @@ func (c *csvReader) checkWidth(fields []string) error {
 	names := c.columns.names
 	if c.rowWidth == 0 {
 		c.rowWidth, c.firstRowLine = len(names), c.lines.firstLine
-		shared := min(len(fields), len(names))
-		if len(fields) > 1 && isEmptyRow(fields[shared:]) && isEmptyRow(names[shared:]) {
+		if len(fields) > 1 && haveSameWidth(fields, names) {
 			c.rowWidth = len(fields)
 		}
 	}
@@ -232,25 +235,17 @@ func (c *csvReader) checkWidth(fields []string) error {
 		c.lines.firstLine, countFields(len(fields)), c.describeHeader(), len(names), errRowShape)
 }
 
+// haveSameWidth reports whether two rows have the same number of fields, apart from empty ones at the end of the longer.
+func haveSameWidth(a, b []string) bool {
+	shared := min(len(a), len(b))
+	return isEmptyRow(a[shared:]) && isEmptyRow(b[shared:])
+}
+
 func countFields(n int) string {
 	if n == 1 {
 		return "1 field"
 	}
 	return fmt.Sprintf("%d fields", n)
-}
-
-// warnIfRowsAreSwallowed warns of a field that may consist of several rows. Many programs quote nothing between tabs,
-// so a value may begin with a quote that only a later row happens to close.
-func (c *csvReader) warnIfRowsAreSwallowed(fields []string) {
-	if c.dialect.separators != "\t" || c.lines.firstLine == c.lines.linesRead {
-		return
-	}
-
-	spansRows := func(field string) bool { return strings.Contains(field, "\t") && strings.Contains(field, "\n") }
-	if slices.ContainsFunc(fields, spansRows) {
-		c.warn("line %d opens a quote that is closed in line %d, so those lines are one record; "+
-			"if they are separate rows, export them as CSV, with quotes", c.lines.firstLine, c.lines.linesRead)
-	}
 }
 
 func (c *csvReader) warn(format string, args ...any) {

@@ -1,6 +1,7 @@
 package input
 
 import (
+	"bytes"
 	"encoding/csv"
 	"encoding/json/jsontext"
 	"errors"
@@ -16,26 +17,24 @@ const rowLabelField = "_row"
 // csvColumns are the columns of a CSV file. Spreadsheets add empty columns, so one needs no name as long as it has no
 // values.
 type csvColumns struct {
-	names       []string // as in the header, with "" for a column without a name
-	fieldNames  []string // the same, except for [rowLabelField]
-	indexByName map[string]int
-
-	prefixes    [][]byte // for each field, its name in quotes and a colon
-	prefixBytes int      // their total size
+	names      []string // as in the header, with "" for a column without a name
+	fieldNames []string // the same, except for [rowLabelField]
+	prefixes   [][]byte // for each field, its name in quotes and a colon
+	buffer     []byte   // reused by toJSON
 }
 
 // newCSVColumns fails if a name occurs twice. The names must be UTF-8. The error has no subject.
 func newCSVColumns(names []string) (*csvColumns, error) {
-	c := &csvColumns{indexByName: map[string]int{}}
+	c, indexByName := &csvColumns{}, map[string]int{}
 	for i, name := range names {
 		name = strings.TrimSpace(name)
-		if first, isRepeated := c.indexByName[name]; isRepeated {
+		if first, isRepeated := indexByName[name]; isRepeated {
 			return nil, fmt.Errorf("repeats the name %.100q, in columns %d and %d", name, first+1, i+1)
 		}
 
 		c.names = append(c.names, name)
 		if name != "" {
-			c.indexByName[name] = i
+			indexByName[name] = i
 		}
 	}
 
@@ -47,7 +46,6 @@ func newCSVColumns(names []string) (*csvColumns, error) {
 	for _, name := range c.fieldNames {
 		quoted, _ := jsontext.AppendQuote(nil, name) // fails only for invalid UTF-8
 		c.prefixes = append(c.prefixes, append(quoted, ':'))
-		c.prefixBytes += len(quoted) + len(":")
 	}
 	return c, nil
 }
@@ -66,34 +64,6 @@ func ParseCSVColumns(list string) ([]string, error) {
 	return rows[0], err
 }
 
-func (c *csvColumns) countNames() int { return len(c.indexByName) }
-
-// areAllNamedIn reports whether the values of a row are the names of the columns, in any order.
-func (c *csvColumns) areAllNamedIn(fields []string) bool {
-	var indexes []int
-	for _, field := range fields {
-		name := strings.TrimSpace(field)
-		if i, isName := c.indexByName[name]; isName {
-			indexes = append(indexes, i)
-		} else if name != "" {
-			return false
-		}
-	}
-
-	slices.Sort(indexes)
-	return len(indexes) == c.countNames() && len(slices.Compact(indexes)) == c.countNames()
-}
-
-// areInOrderIn reports whether a row has each name in its own column.
-func (c *csvColumns) areInOrderIn(fields []string) bool {
-	for name, i := range c.indexByName {
-		if i >= len(fields) || strings.TrimSpace(fields[i]) != name {
-			return false
-		}
-	}
-	return true
-}
-
 // indexOfUnnamedValue returns the index of a value for which there is no field, or -1.
 func (c *csvColumns) indexOfUnnamedValue(fields []string) int {
 	for i, field := range fields {
@@ -104,10 +74,10 @@ func (c *csvColumns) indexOfUnnamedValue(fields []string) int {
 	return -1
 }
 
-// toJSON encodes a row that fits the columns, and whose text had rowBytes. --name and each:digest compare these bytes
-// with those of earlier runs, so the encoding must never change.
-func (c *csvColumns) toJSON(fields []string, rowBytes int) []byte {
-	object := make([]byte, 0, len("{}")+c.prefixBytes+rowBytes+len(`""`)*len(fields))
+// toJSON encodes a row that fits the columns. --name and each:digest compare these bytes with those of earlier runs, so
+// the encoding must never change.
+func (c *csvColumns) toJSON(fields []string) []byte {
+	object := c.buffer[:0]
 	separator := byte('{')
 	for i, field := range fields[:min(len(fields), len(c.names))] {
 		if c.names[i] == "" && !hasValue(field) {
@@ -118,5 +88,13 @@ func (c *csvColumns) toJSON(fields []string, rowBytes int) []byte {
 		object, _ = jsontext.AppendQuote(object, field) // fails only for invalid UTF-8, which csvLines refuses
 		separator = ','
 	}
-	return append(object, '}')
+
+	c.buffer = append(object, '}')
+	return bytes.Clone(c.buffer)
+}
+
+// HasRowNumber reports whether a record is a row of CSV that begins with a number in a column without a name.
+func HasRowNumber(value []byte) bool {
+	label, found := bytes.CutPrefix(value, []byte(`{"`+rowLabelField+`":"`))
+	return found && bytes.IndexAny(label, "0123456789") == 0
 }

@@ -17,12 +17,12 @@ func TestTitleOfCSVIsSkippedWithAWarning(t *testing.T) {
 	const table, want = "id;name\n1;anna\n", `{"id":"1","name":"anna"}`
 	for title, skipped := range map[string]string{
 		"Orders\n\n":                        "line 1 is",
-		"Orders;\n":                         "line 1 is",
+		"Orders;\n;\n":                      "line 1 is",
 		"2027\n;\n":                         "line 1 is",
 		"Orders, May\n\n":                   "line 1 is",
 		"\nOrders\n\nof May\n\n":            "lines 2 to 4 are",
-		"Orders, all;\nof May, 2027;\n":     "lines 1 to 2 are",
-		"sep=;\n\"Orders\nof; May\";;\n":    "lines 2 to 3 are",
+		"Orders, all;\nof May, 2027;\n\n":   "lines 1 to 2 are",
+		"sep=;\n\"Orders\nof; May\";;\n\n":  "lines 2 to 3 are",
 		strings.Repeat("27\"\n", 20) + "\n": "lines 1 to 20 are",
 	} {
 		for _, separator := range []rune{0, ';'} {
@@ -89,13 +89,42 @@ func TestGivenColumnsOfCSV(t *testing.T) {
 	}
 }
 
+func TestGivenColumnsReplaceTheHeader(t *testing.T) {
+	t.Parallel()
+	const want = `{"a":"1","b":"x"}{"a":"a","b":"b"}`
+	both := Options{CSVColumns: []string{"a", "b"}, CSVHeader: true}
+	for name, text := range map[string]string{
+		"other names":       "Order No;Full name\n1;x\na;b\n",
+		"a name twice":      "tag,tag\n1,x\ntag,tag\na,b\n",
+		"numbers as names":  "0,1\n1,x\na,b\n",
+		"a repeated header": "No,Name\n1,x\nNo,Name\na,b\n",
+		"a title":           "Orders,\n,\nNo,Name\n1,x\na,b\n",
+		"empty columns":     "No,Name,,\n1,x,,\na,b,,\n",
+	} {
+		if got, _, err := readCSV(both, text); got != want || err != nil {
+			t.Errorf("%s: got %s, %v; want %s", name, got, err, want)
+		}
+	}
+
+	for text, cause := range map[string]string{
+		"No,Name,Note\n1,x,\n":              "the header in line 1 has 3 fields, but --csv-columns has 2",
+		"Orders\nNo,Name\n1,x\n":            "if line 1 is a title",
+		"No,Name\n1,x\nName,No\n":           "line 3 has the names of the columns in another order",
+		"No,Name\n1,x\nNAME,NO\n":           "line 3 looks like another header",
+		"email,\nanna,\nben,vip\nkim,vip\n": "line 3 may be a header below a title",
+	} {
+		if _, _, err := readCSV(both, text); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%q: got %v; want an error with %q", text, err, cause)
+		}
+	}
+}
+
 func TestDoubtfulCSVIsStoredWithAWarning(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"id\tname\n1\t\"Untitled\n2\tSingle 7\"\n": "line 2 opens a quote that is closed in line 3",
-		"anna,12.50\nben,3\n":                      `line 1 is taken for the header, although it has the number or date "12.50"`,
-		"id\tname\n1\t\"two\nlines\"\n":            "",
-		"id,name\n1,\"a\ttab\nand a break\"\n":     "",
+		"id\tname\n1\t\"a\tb\nc\"\n":           "line 2 opens a quote that is closed in line 3",
+		"id\tname\n1\t\"two\nlines\"\n":        "",
+		"id,name\n1,\"a\ttab\nand a break\"\n": "",
 	} {
 		got, warnings, err := readCSV(Options{}, text)
 		if got == "" || !strings.HasPrefix(warnings, want) || (warnings == "") != (want == "") || err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -16,27 +17,25 @@ type csvLines struct {
 
 	row       []byte // the current row's lines, each with a line feed
 	firstLine int    // the number of the line on which the row begins
-	rowStart  csvPosition
+	linesRead int
 
 	parser      *csv.Reader
 	parserInput bytes.Reader
 
 	// While isKeeping is true, each new line is added to kept, so that the search for the header can read it again.
-	// Assigning an earlier csvPosition goes back to it.
-	csvPosition
 	isKeeping bool
-	kept      []byte
+	kept      []keptLine
 	err       error // io.EOF or the error that follows the last line
 }
 
-// A csvPosition says which line is read next.
-type csvPosition struct {
-	linesRead  int
-	keptOffset int
+// A keptLine stands for consecutive equal lines, so that a long run of empty ones takes no memory.
+type keptLine struct {
+	text       []byte
+	lastNumber int
 }
 
 func newCSVLines(from *Reader) *csvLines {
-	l := &csvLines{from: from, isKeeping: true}
+	l := &csvLines{from: from}
 	l.parser = csv.NewReader(&l.parserInput)
 	l.parser.FieldsPerRecord = -1 // the caller counts them, after it has skipped empty rows
 	l.parser.ReuseRecord = true
@@ -46,15 +45,19 @@ func newCSVLines(from *Reader) *csvLines {
 	return l
 }
 
-// readFields reads the next row that is not blank. The slice is valid until the next call.
+// readFields reads the next row that has a value. The slice is valid until the next call.
 func (l *csvLines) readFields(d csvDialect) ([]string, error) {
-	if err := l.readRow(d); err != nil {
-		return nil, err
-	}
-
 	l.parser.Comma, l.parser.TrimLeadingSpace = d.separator(), d.trimsSpace
-	l.parserInput.Reset(l.row)
-	return l.parser.Read()
+	for {
+		if err := l.readRow(d); err != nil {
+			return nil, err
+		}
+
+		l.parserInput.Reset(l.row)
+		if fields, err := l.parser.Read(); err != nil || !isEmptyRow(fields) {
+			return fields, err
+		}
+	}
 }
 
 // readRow puts the next row that is not blank into l.row. After an error, l.row has the part that was read.
@@ -82,13 +85,25 @@ func (l *csvLines) readRow(d csvDialect) error {
 	}
 }
 
+// startKeeping goes back to the start of the current row, and keeps all lines from there on.
+func (l *csvLines) startKeeping() {
+	for i, line := range slices.Collect(bytes.Lines(l.row)) {
+		l.kept = append(l.kept, keptLine{bytes.Clone(line[:len(line)-1]), l.firstLine + i})
+	}
+	l.unreadRow()
+	l.isKeeping = true
+}
+
 // unreadRow goes back to the start of the current row, which must have been kept.
-func (l *csvLines) unreadRow() { l.csvPosition = l.rowStart }
+func (l *csvLines) unreadRow() { l.rewindTo(l.firstLine - 1) }
+
+// rewindTo goes back to the end of the given line. All later lines must have been kept.
+func (l *csvLines) rewindTo(line int) { l.linesRead = line }
 
 // beginRow forgets the current row, and reads the first line of the next. It skips blank lines.
 func (l *csvLines) beginRow() ([]byte, error) {
 	for {
-		l.row, l.firstLine, l.rowStart = l.row[:0], l.linesRead+1, l.csvPosition
+		l.row, l.firstLine = l.row[:0], l.linesRead+1
 		if line, err := l.addLine(); err != nil || !isBlank(line) {
 			return line, err
 		}
@@ -116,23 +131,33 @@ func (l *csvLines) addLine() ([]byte, error) {
 
 // nextLine returns a kept line, or else a new one.
 func (l *csvLines) nextLine() (line []byte, _ error) {
-	if l.keptOffset < len(l.kept) {
-		line, _, _ = bytes.Cut(l.kept[l.keptOffset:], []byte("\n"))
-		l.keptOffset += len(line) + 1
-		return line, nil
+	number := l.linesRead + 1
+	if l.isNextLineKept() {
+		i, _ := slices.BinarySearchFunc(l.kept, number, func(k keptLine, n int) int { return k.lastNumber - n })
+		return l.kept[i].text, nil
 	}
 
 	if l.err == nil {
 		line, l.err = l.from.readLine()
 	}
-	if l.err == nil && l.isKeeping {
-		l.kept = append(append(l.kept, line...), '\n')
-		l.keptOffset = len(l.kept)
+	if l.err != nil || !l.isKeeping {
+		return line, l.err
 	}
-	return line, l.err
+
+	if last := len(l.kept) - 1; last >= 0 && bytes.Equal(l.kept[last].text, line) {
+		l.kept[last].lastNumber = number
+	} else {
+		l.kept = append(l.kept, keptLine{bytes.Clone(line), number})
+	}
+	return line, nil
 }
 
-// hasMore reports whether the next line has begun to arrive, or is known not to exist.
+func (l *csvLines) isNextLineKept() bool {
+	return len(l.kept) > 0 && l.linesRead < l.kept[len(l.kept)-1].lastNumber
+}
+
+// hasMore reports whether another row has begun to arrive, or is known not to exist.
 func (l *csvLines) hasMore() bool {
-	return l.keptOffset < len(l.kept) || l.err != nil || l.from.in.Buffered() > 0
+	arrived, _ := l.from.in.Peek(l.from.in.Buffered()) // cannot fail
+	return l.isNextLineKept() || l.err != nil || !isBlank(arrived)
 }

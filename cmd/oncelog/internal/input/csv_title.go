@@ -2,91 +2,124 @@ package input
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 )
 
-// This file tells a title above the header from the start of a file with one column.
+// This file tells a title above the header from the start of a file with one column. Only later rows show which it is,
+// so the search waits for them as long as each row has one value.
 
 // maxTitleRows is how many rows a title may have, apart from empty ones.
 const maxTitleRows = 20
 
-// skipTitle moves past a title, if the file has one. given is the file's separator, or 0 if that is unknown.
-func (c *csvReader) skipTitle(given rune) {
-	candidates := csvSeparators
-	if given != 0 {
-		candidates = string(given)
-	}
-
-	start := c.lines.csvPosition
-	for _, separator := range candidates {
-		lastLine, found := c.findEndOfTitle(separator, given != 0)
-		header := c.lines.rowStart
-		if !found || !c.isTableBelow(separator) {
-			c.lines.csvPosition = start
-			continue
-		}
-
-		c.lines.csvPosition, c.hasTitle = header, true
-		if first := start.linesRead + 1; first == lastLine {
-			c.warn("line %d is taken for a title, and is skipped", first)
-		} else {
-			c.warn("lines %d to %d are taken for a title, and are skipped", first, lastLine)
-		}
-		return
-	}
+// A rowOutline is what the search for a title knows of a row that is not empty.
+type rowOutline struct {
+	firstLine, lastLine int
+	values              int
+	hasOnlyFirstValue   bool
+	isPadded            bool // separators follow its only value, as a spreadsheet writes them
+	hasAnotherSeparator bool
 }
 
-// findEndOfTitle reads rows that have only a first value, up to one with several. They are a title if an empty row
-// follows them, or a spreadsheet has padded them all with separators.
-//
-// After the second row, it reads only what has arrived, so that a file with one column is not delayed.
-func (c *csvReader) findEndOfTitle(separator rune, isSeparatorGiven bool) (lastLine int, found bool) {
-	titleRows, rowsWithAnotherSeparator, areAllPadded := 0, 0, true
-	for titleRows <= maxTitleRows && (titleRows < 2 || c.lines.hasMore()) {
-		fields, err := c.lines.readFields(tolerantDialect(separator))
+// skipTitle moves past a title, if the file has one.
+func (c *csvReader) skipTitle() error {
+	candidates := csvSeparators
+	if c.givenSeparator != 0 {
+		candidates = string(c.givenSeparator)
+	}
+
+	start := c.lines.linesRead
+	for _, separator := range candidates {
+		title, header := c.readPossibleTitle(separator)
+		if isSetApart(title, header) && c.isTableBelow(separator) {
+			return c.acceptTitle(title, header)
+		}
+		c.lines.rewindTo(start)
+	}
+	return nil
+}
+
+// readPossibleTitle reads the rows that have only a first value, and the row after them. It returns no title if those
+// rows are too many, or do not fit the separator.
+func (c *csvReader) readPossibleTitle(separator rune) (title []rowOutline, header rowOutline) {
+	for len(title) <= maxTitleRows {
+		row, err := c.readOutline(separator)
 		if err != nil {
 			break // the error occurs again when the row is next read
 		}
-		if isEmptyRow(fields) {
-			continue
-		}
 
-		isTitleRow := isEmptyRow(fields[1:])
-		isPadded := isTitleRow && len(fields) > 1
-		isAnother := func(r rune) bool { return r != separator }
-		if !isSeparatorGiven && !isPadded && slices.ContainsFunc(findSeparators(c.lines.row), isAnother) {
-			rowsWithAnotherSeparator++
+		// One row with another separator may be a title with a comma, but two are a table.
+		if row.hasAnotherSeparator && slices.ContainsFunc(title, func(r rowOutline) bool { return r.hasAnotherSeparator }) {
+			break
 		}
-		if rowsWithAnotherSeparator == 2 {
-			break // one may be a title with a comma, but two are a table
+		if !row.hasOnlyFirstValue {
+			return title, row
 		}
-
-		if !isTitleRow {
-			followsEmptyRow := c.lines.firstLine > lastLine+1
-			return lastLine, titleRows > 0 && countValues(fields) > 1 && (followsEmptyRow || areAllPadded)
-		}
-		titleRows++
-		lastLine, areAllPadded = c.lines.linesRead, areAllPadded && isPadded
+		title = append(title, row)
 	}
-	return 0, false
+	return nil, rowOutline{}
+}
+
+// isSetApart reports whether a title stands out from a header of several names, by an empty row or by its padding.
+func isSetApart(title []rowOutline, header rowOutline) bool {
+	if len(title) == 0 || header.values < 2 {
+		return false
+	}
+	return hasEmptyRowBetween(title, header) || !slices.ContainsFunc(title, func(r rowOutline) bool { return !r.isPadded })
+}
+
+func hasEmptyRowBetween(title []rowOutline, header rowOutline) bool {
+	return header.firstLine > title[len(title)-1].lastLine+1
 }
 
 // isTableBelow reports whether one of the next rows has several values too. Otherwise the supposed header may be the
-// only row of a list with a comma or a note. After the first row, it reads only what has arrived.
+// only row of a list with a comma or a note.
 func (c *csvReader) isTableBelow(separator rune) bool {
-	for rows := 0; rows < maxTitleRows && (rows == 0 || c.lines.hasMore()); {
-		fields, err := c.lines.readFields(tolerantDialect(separator))
-		switch {
-		case err != nil:
+	for range maxTitleRows {
+		row, err := c.readOutline(separator)
+		if err != nil {
 			return !errors.Is(err, io.EOF) // any other error occurs again, and names its line
-		case countValues(fields) > 1:
+		}
+		if row.values > 1 {
 			return true
-		case !isEmptyRow(fields):
-			rows++
 		}
 	}
 	return false
+}
+
+// acceptTitle moves to the header. It fails if the title may just as well be the start of a list with notes.
+func (c *csvReader) acceptTitle(title []rowOutline, header rowOutline) error {
+	first, last := title[0].firstLine, title[len(title)-1].lastLine
+	if header.values == 2 && !hasEmptyRowBetween(title, header) && !c.isTrusted() {
+		return fmt.Errorf("line %d may be a header below a title, or a row of a list with a note beside it; for a list, "+
+			"name the column of the notes in line %d; %s", header.firstLine, first, c.trustHint("the file has a title"))
+	}
+
+	c.hasTitle = true
+	c.lines.rewindTo(header.firstLine - 1)
+	if first == last {
+		c.warn("line %d is taken for a title, and is skipped", first)
+	} else {
+		c.warn("lines %d to %d are taken for a title, and are skipped", first, last)
+	}
+	return nil
+}
+
+// readOutline reads the next row that is not empty.
+func (c *csvReader) readOutline(separator rune) (rowOutline, error) {
+	fields, err := c.lines.readFields(tolerantDialect(separator))
+	if err != nil {
+		return rowOutline{}, err
+	}
+
+	row := rowOutline{firstLine: c.lines.firstLine, lastLine: c.lines.linesRead, values: countValues(fields)}
+	row.hasOnlyFirstValue = isEmptyRow(fields[1:])
+	row.isPadded = row.hasOnlyFirstValue && len(fields) > 1
+	if c.givenSeparator == 0 && !row.isPadded {
+		row.hasAnotherSeparator = slices.ContainsFunc(findSeparators(c.lines.row), func(r rune) bool { return r != separator })
+	}
+	return row, nil
 }
 
 func countValues(fields []string) (count int) {

@@ -25,8 +25,9 @@ const maxNamedRefusals = 100
 type refusedLines struct {
 	out io.Writer
 
-	mu           sync.Mutex
-	count, named int64
+	mu            sync.Mutex
+	count, named  int64
+	hasRowNumbers bool // the lines are rows of CSV with the field _row
 }
 
 // add reports the refused lines of a batch, given an error that has [producer.Error.Refused].
@@ -35,6 +36,8 @@ func (r *refusedLines) add(lines []input.Record, refusal *producer.Error) {
 	defer r.mu.Unlock()
 
 	r.count += refusal.Refused.Count
+	r.hasRowNumbers = r.hasRowNumbers || input.HasRowNumber(lines[0].Value)
+
 	unnamed, firstUnnamed := refusal.Refused.Count, lines[0].At
 	for _, fault := range refusal.Problem.Errors {
 		at, ok := positionOf(fault, lines)
@@ -65,9 +68,14 @@ func (r *refusedLines) err() error {
 	if r.count == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: %s not stored, but all others are; give a new or corrected record a new id, "+
+
+	cause := ""
+	if r.hasRowNumbers {
+		cause = "a likely cause is the field _row, because pandas and R number the rows anew in each export; "
+	}
+	return fmt.Errorf("%s: %s not stored, but all others are; %sgive a new or corrected record a new id, "+
 		"or add --unchecked to keep the stored version without an error",
-		string(producer.CodeKeyReused), cli.Pluralize(r.count, "line is", "lines are"))
+		string(producer.CodeKeyReused), cli.Pluralize(r.count, "line is", "lines are"), cause)
 }
 
 // withInputLineNumber rewrites the server's rejection of a whole batch so that it names the line at fault.
