@@ -6,7 +6,7 @@
 //
 // In a request's options, `member` names a JSON field that a valid response must have.
 import { eachAckOf } from "./each_ack.js";
-import { invalid, isRefusal, withOutcome } from "./errors.js";
+import { invalid, isRefusal, OncelogError, withOutcome } from "./errors.js";
 import { randomName, stringify } from "./json.js";
 import { checkOptions } from "./options.js";
 import { encode, fromByteString, partitionOf, route } from "./record.js";
@@ -37,6 +37,8 @@ export async function collect(fill, subject, context) {
         open = false;
     }
 }
+/** How many partitions one transaction may append to. */
+export const maxDestinations = 100;
 /** With this preference, idempotency keys last as long as their records, so that an import can be repeated weeks later. */
 const keepKeysAsRecords = "keys=as-records";
 /** Sends each write, and retries it until it gets a final response or reaches its deadline. */
@@ -133,6 +135,12 @@ export class Writer {
     async #transactWithKey(records, key, options) {
         const { deadline, commits = [], signal } = options;
         const batches = await this.#routeToBatches(records, partitionOf(key, 2 ** 31), signal);
+        // A worker's results can exceed the limit after a growth, and it then sends fewer at once. The server's refusal would fail its
+        // health check.
+        if (batches.length > maxDestinations) {
+            const detail = `the transaction appends to ${batches.length} partitions; at most ${maxDestinations} are allowed`;
+            throw new OncelogError({ code: "invalid-argument", detail, outcome: "not-applied", retryable: false }, 422);
+        }
         const body = `{"appends":[${batches.map(encodeBatch).join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(records[0].topic) : undefined;

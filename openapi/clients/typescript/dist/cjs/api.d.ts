@@ -6004,6 +6004,8 @@ export interface operations {
                 search?: string;
                 /** @description Only producers in this state. `active`: appended a batch in the last minute. `idle`: appended none in the last minute. `refused`: had an append rejected since the server started, or has an open gap */
                 state?: "active" | "idle" | "refused";
+                /** @description If true, the response also lists the matching producers that have a finding but are not on this page, including those that have stored nothing */
+                withFindings?: boolean;
             };
             header?: never;
             path?: never;

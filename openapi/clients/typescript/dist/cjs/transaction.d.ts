@@ -39,6 +39,8 @@ interface TransactOptions {
     commits?: Schemas["TransactionCommit"][];
     signal?: AbortSignal;
 }
+/** How many partitions one transaction may append to. */
+export declare const maxDestinations = 100;
 /** Sends each write, and retries it until it gets a final response or reaches its deadline. */
 export declare class Writer {
     #private;

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Writer = void 0;
+exports.Writer = exports.maxDestinations = void 0;
 exports.collect = collect;
 exports.sendableKey = sendableKey;
 // Writes that are safe to retry: `append`, `appendEach` and transactions. Each takes one request, which appends may share.
@@ -42,6 +42,8 @@ async function collect(fill, subject, context) {
         open = false;
     }
 }
+/** How many partitions one transaction may append to. */
+exports.maxDestinations = 100;
 /** With this preference, idempotency keys last as long as their records, so that an import can be repeated weeks later. */
 const keepKeysAsRecords = "keys=as-records";
 /** Sends each write, and retries it until it gets a final response or reaches its deadline. */
@@ -138,6 +140,12 @@ class Writer {
     async #transactWithKey(records, key, options) {
         const { deadline, commits = [], signal } = options;
         const batches = await this.#routeToBatches(records, (0, record_js_1.partitionOf)(key, 2 ** 31), signal);
+        // A worker's results can exceed the limit after a growth, and it then sends fewer at once. The server's refusal would fail its
+        // health check.
+        if (batches.length > exports.maxDestinations) {
+            const detail = `the transaction appends to ${batches.length} partitions; at most ${exports.maxDestinations} are allowed`;
+            throw new errors_js_1.OncelogError({ code: "invalid-argument", detail, outcome: "not-applied", retryable: false }, 422);
+        }
         const body = `{"appends":[${batches.map(encodeBatch).join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(records[0].topic) : undefined;

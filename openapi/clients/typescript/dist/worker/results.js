@@ -2,7 +2,7 @@
 //
 // In `transform`, the records that the handler passes to `tx.send` are its "results". One transaction stores them with the commit. If
 // the server refuses that transaction, this file finds the record that is to blame.
-import { blamesContent, hasAnyCode, isRefusal } from "../errors.js";
+import { blamesContent, hasAnyCode, isRefusal, OncelogError } from "../errors.js";
 import { finishAll } from "./commit.js";
 import { blamedCommit } from "./commit_requests.js";
 import { splitForTransactions } from "./transaction_size.js";
@@ -51,7 +51,7 @@ async function commitBatch(job, commits, batch, counts) {
     catch (error) {
         // Everything before the refused record has been committed, so it is now the batch's first. If its results are to blame, its
         // handler call counts as failed. The later results are discarded too, because records must be committed in order.
-        const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error));
+        const isBadResult = batch.results[0]?.length && (blamesContent(error) || blamesResultTopic(error)) && !namesUnknownField(error);
         if (!isBadResult || job.options.deadLetterTopic === undefined)
             throw error;
         batch.failure = { error };
@@ -60,6 +60,8 @@ async function commitBatch(job, commits, batch, counts) {
 }
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
 const blamesResultTopic = (error) => hasAnyCode(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && blamedCommit(error) === undefined;
+/** Tells whether the server does not know a field of a request, because it is older than this client. That is no record's fault. */
+const namesUnknownField = (error) => error instanceof OncelogError && (error.problem?.errors ?? []).some(({ detail }) => detail.startsWith("unknown member"));
 /**
  * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
  * that record is then the batch's first.

@@ -4,8 +4,8 @@
 // A "result" is a record that the handler of `transform` has passed to `tx.send`. It is stored in one transaction with the commit
 // of the record that caused it. results.ts sends the transactions.
 import { route } from "../record.js";
-/** The server's limits for one transaction. A destination is a partition that gets records. */
-const maxDestinations = 100;
+import { maxDestinations } from "../transaction.js";
+/** The server's limit on the commits of one transaction. */
 export const maxCommits = 1_000;
 /** The size limit for a transaction's results. It leaves space for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;

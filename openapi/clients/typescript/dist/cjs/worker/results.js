@@ -55,7 +55,7 @@ async function commitBatch(job, commits, batch, counts) {
     catch (error) {
         // Everything before the refused record has been committed, so it is now the batch's first. If its results are to blame, its
         // handler call counts as failed. The later results are discarded too, because records must be committed in order.
-        const isBadResult = batch.results[0]?.length && ((0, errors_js_1.blamesContent)(error) || blamesResultTopic(error));
+        const isBadResult = batch.results[0]?.length && ((0, errors_js_1.blamesContent)(error) || blamesResultTopic(error)) && !namesUnknownField(error);
         if (!isBadResult || job.options.deadLetterTopic === undefined)
             throw error;
         batch.failure = { error };
@@ -64,6 +64,8 @@ async function commitBatch(job, commits, batch, counts) {
 }
 /** Tells whether a result's topic is deleted or closed. An error that blames a commit is about the worker's own topic. */
 const blamesResultTopic = (error) => (0, errors_js_1.hasAnyCode)(error, ["unknown-topic", "topic-deleting", "topic-closed"]) && (0, commit_requests_js_1.blamedCommit)(error) === undefined;
+/** Tells whether the server does not know a field of a request, because it is older than this client. That is no record's fault. */
+const namesUnknownField = (error) => error instanceof errors_js_1.OncelogError && (error.problem?.errors ?? []).some(({ detail }) => detail.startsWith("unknown member"));
 /**
  * Commits the first `count` records of a batch, and bisects them after a refusal. If a single record is refused, it throws, and
  * that record is then the batch's first.

@@ -1,5 +1,6 @@
 import { type Outgoing } from "../record.js";
 import type { Job } from "./job.js";
+/** The server's limit on the commits of one transaction. */
 export declare const maxCommits = 1000;
 /** The handled records of one partition, with the results of each. */
 interface Source {

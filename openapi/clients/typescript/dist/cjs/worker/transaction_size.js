@@ -8,8 +8,8 @@ exports.splitForTransactions = splitForTransactions;
 // A "result" is a record that the handler of `transform` has passed to `tx.send`. It is stored in one transaction with the commit
 // of the record that caused it. results.ts sends the transactions.
 const record_js_1 = require("../record.js");
-/** The server's limits for one transaction. A destination is a partition that gets records. */
-const maxDestinations = 100;
+const transaction_js_1 = require("../transaction.js");
+/** The server's limit on the commits of one transaction. */
 exports.maxCommits = 1_000;
 /** The size limit for a transaction's results. It leaves space for the commits within nginx's default limit of 1 MiB. */
 const maxBytes = 800 << 10;
@@ -56,7 +56,7 @@ function fitsHoweverRouted(records, limits) {
     const partitions = limits.reduce((sum, topic) => sum + topic.partitions, 0);
     const bytesAtMost = 3 * records.reduce((sum, { json }) => sum + json.length, 0); // UTF-8 needs up to 3 bytes for each character
     const isSmall = bytesAtMost <= maxBytes && limits.every(({ maxBatchBytes }) => bytesAtMost <= maxBatchBytes);
-    return isSmall && Math.min(partitions, records.length) <= maxDestinations;
+    return isSmall && Math.min(partitions, records.length) <= transaction_js_1.maxDestinations;
 }
 function measure(record, limits, sourcePartition) {
     const { partitions, maxBatchBytes } = limits.get(record.topic) ?? assumedLimits;
@@ -96,6 +96,6 @@ class TransactionSize {
             this.#bytes += bytes;
             batchesFit &&= batchBytes <= maxBatchBytes;
         }
-        return batchesFit && this.#bytes <= maxBytes && this.#bytesByDestination.size <= maxDestinations;
+        return batchesFit && this.#bytes <= maxBytes && this.#bytesByDestination.size <= transaction_js_1.maxDestinations;
     }
 }
