@@ -84,8 +84,8 @@ func ReadKey(file string) (*Key, error) {
 		return nil, err
 	}
 
-	// Choose the bytes to encrypt with. Prefer the file's exact bytes, because release 0.3 can decrypt only
-	// with those. If the file has unusual formatting, such as comments, use the normalized key instead, so that
+	// Encrypt with the file's exact bytes if it has a usual format, because every server tries those formats when it
+	// decrypts. If the file has unusual formatting, such as comments, use the normalized key instead, so that
 	// servers with a differently formatted copy of the file can still decrypt.
 	material := exact
 	variants := keyFileVariants(extractKeyText(exact))

@@ -138,19 +138,6 @@ func OpenWithDialer(
 	return open(ctx, &o, kgo.Dialer(dial))
 }
 
-// CommitWithGroupOfKey stores a worker's transaction as 0.12 does, with its result in the group of its key.
-func (s *Store) CommitWithGroupOfKey(ctx context.Context, u *store.Unit) error {
-	write, err := s.prepareAppends(ctx, u)
-	if err != nil {
-		return err
-	}
-	if _, err := s.commitKeyedAppends(ctx, write); err != nil {
-		return err
-	}
-	_, err = s.Commit(ctx, store.Unit{Positions: u.Positions})
-	return err
-}
-
 // CountKeyWithLifetime shortens the lifetime of keys, counts one, and writes that count without deleting any.
 func (s *Store) CountKeyWithLifetime(ctx context.Context, lifetime time.Duration) {
 	s.keys.mu.Lock()

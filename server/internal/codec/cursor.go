@@ -41,7 +41,7 @@ type Cursor struct {
 // it knows, so a change to the layout needs a new version.
 const (
 	// cursorVersionUntimed is the cursor format without the LastArrivalMs timestamp. Servers in front of Kafka
-	// issue only this format, so that servers of older releases can parse their cursors.
+	// issue only this format, because their engine does not report that time.
 	cursorVersionUntimed = 1
 	// cursorVersionTimed encodes LastArrivalMs after the partition number.
 	cursorVersionTimed = 2

@@ -56,8 +56,7 @@ type offsetRangeState struct {
 // MarshalJSON encodes the range compactly as [first, last, state], because all of a consumer's ranges must fit
 // into one size-limited topic setting.
 //
-// Releases before 0.18 would report a record in the state ResentOrDismissed as delivered. That state is therefore a
-// fourth element, which they ignore, after the state Dismissed.
+// The state ResentOrDismissed is stored as a fourth element, after the state Dismissed.
 func (r offsetRangeState) MarshalJSON() ([]byte, error) {
 	if r.state == ResentOrDismissed {
 		return json.Marshal([4]int64{r.first, r.last, int64(Dismissed), int64(r.state)})
