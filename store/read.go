@@ -30,7 +30,7 @@ type Read struct {
 // of a cluster then needs no round trip for each partition. A plan must not be modified once it has been passed.
 type ReadPlan struct {
 	// Bounds is what [Cluster.TopicBounds] returned for the partition, in a call that began at ListedAt. The read
-	// need not see records that were appended later.
+	// need not see records that were appended later. Both are zero if the caller has not listed the bounds.
 	Bounds   Bounds
 	ListedAt time.Time
 	// Upcoming lists what the caller expects to read from the topic's other partitions, in that order.

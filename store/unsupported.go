@@ -113,6 +113,11 @@ func (NoCluster) TopicBounds(context.Context, string) ([]Bounds, error) {
 	return nil, Unsupported()
 }
 
+// TopicPartitions implements [Cluster].
+func (NoCluster) TopicPartitions(context.Context, string, int, int) ([]PartitionInfo, error) {
+	return nil, Unsupported()
+}
+
 // TopicTotals implements [Cluster].
 func (NoCluster) TopicTotals(context.Context, []string) (map[string]TopicTotals, error) {
 	return nil, Unsupported()

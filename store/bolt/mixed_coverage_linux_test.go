@@ -25,6 +25,7 @@ var mixedExcuses = map[string]string{
 	"Cluster.TopicTotals":      "only the engine for Kafka has it",
 	"Cluster.EstimateKeys":     "only the engine for Kafka has it",
 	"Cluster.OffsetAt":         "only the engine for Kafka has it",
+	"Cluster.TopicPartitions":  "only the engine for Kafka has it",
 	"Cluster.TopicOffsetsAt":   "only the engine for Kafka has it",
 	"Cluster.SwapSetting":      "only the engine for Kafka has it",
 	"Cluster.CreateSetting":    "only the engine for Kafka has it",

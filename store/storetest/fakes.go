@@ -28,6 +28,16 @@ func (g Gateway) TopicBounds(ctx context.Context, topic string) ([]store.Bounds,
 	return all, err
 }
 
+// TopicPartitions implements [store.Cluster].
+func (g Gateway) TopicPartitions(ctx context.Context, topic string, first, limit int) ([]store.PartitionInfo, error) {
+	t, err := g.Topic(ctx, topic)
+	infos := make([]store.PartitionInfo, min(max(t.Partitions-first, 0), limit))
+	for i := 0; i < len(infos) && err == nil; i++ {
+		infos[i], err = g.Partition(ctx, store.Partition{Topic: topic, Number: first + i})
+	}
+	return infos, err
+}
+
 // CreateSetting implements [store.Cluster].
 func (g Gateway) CreateSetting(ctx context.Context, s store.Setting) (bool, error) {
 	return true, g.PutSetting(ctx, s)

@@ -247,8 +247,9 @@ func (u *indexUpdater) syncIndexWithTopic(ctx context.Context) error {
 func (u *indexUpdater) removeTrimmedDeadLetters(ctx context.Context) (highWatermarks []int64, err error) {
 	highWatermarks = make([]int64, len(u.partitions))
 	gone := map[*DeadLetter]bool{}
+	lookup := store.NewBoundsLookup(u.factory.engine, u.topic)
 	for number := range u.partitions {
-		bounds, failed := u.factory.engine.Bounds(ctx, store.Partition{Topic: u.topic, Number: number})
+		bounds, failed := lookup.Of(ctx, number)
 		err = cmp.Or(err, failed)
 		highWatermarks[number] = bounds.HighWatermark
 

@@ -23,13 +23,13 @@ func FindMismatched(
 	defer cancel()
 
 	differing := map[*DeadLetter]bool{}
-	bounds := map[int]store.Bounds{}
+	bounds, lookup := map[int]store.Bounds{}, store.NewBoundsLookup(engine, t.Name)
 	for i, l := range sorted {
 		if at := l.Original; l.loadMatch(t.ID) == nil && ctx.Err() == nil {
 			b, known := bounds[at.Partition]
 			if !known {
 				var err error
-				if b, err = engine.Bounds(ctx, store.Partition{Topic: t.Name, Number: at.Partition}); err != nil {
+				if b, err = lookup.Of(ctx, at.Partition); err != nil {
 					// Treat all records of an unreadable partition as trimmed.
 					b.Earliest, b.HighWatermark = math.MaxInt64, math.MaxInt64
 				}
