@@ -44,6 +44,7 @@ var mixedExcuses = map[string]string{
 	"Unit.SubstituteKeys":      "engines ignore it",
 	"Unit.TopicKeys":           "it only chooses the principal whose keys are used, as Unit.Principal does",
 	"Append.PartitionCount":    "it can only refuse an append, which storetest covers",
+	"Append.RoutedWith":        "it can only refuse an append, which storetest covers",
 	"Key.CopiesHeaders":        "only the engine for Kafka reads it",
 	"Unit.RouteBy":             "only the engine for Kafka reads it",
 	"Unit.FirstSentAt":         "only the engine for Kafka reads it",
