@@ -56,7 +56,7 @@ jobs:
           python-version: "3.15"
       - uses: goreleaser/goreleaser-action@v7
         with:
-          version: v2.15.1 # as in .ci/release.mod
+          version: v2.17.0 # as in .ci/release.mod
           args: release --clean
         env:
           GITHUB_TOKEN: ${{ secrets.GITHUB_TOKEN }}

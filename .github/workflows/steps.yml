@@ -37,7 +37,7 @@ jobs:
       - if: inputs.install-goreleaser
         uses: goreleaser/goreleaser-action@v7
         with:
-          version: v2.15.1 # as in .ci/release.mod
+          version: v2.17.0 # as in .ci/release.mod
           install-only: true
       - name: Run the steps
         # As root, so that the script can install the Debian packages that are missing.
