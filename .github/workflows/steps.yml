@@ -33,7 +33,7 @@ jobs:
       - uses: actions/setup-python@v7
         with:
           python-version: "3.15"
-      - uses: mamba-org/setup-micromamba@v3 # for MinIO, Caddy, actionlint and other versions of Python
+      - uses: mamba-org/setup-micromamba@v3 # for Java 25, Maven 3.10, MinIO, Caddy, actionlint and other versions of Python
       - if: inputs.install-goreleaser
         uses: goreleaser/goreleaser-action@v7
         with:
