@@ -15,13 +15,18 @@ func TestBatchSizesAroundTheRowLimit(t *testing.T) {
 	testrun.Long(t)
 	t.Parallel()
 	r := newRig(t, bolt.Options{})
-
 	p := r.createTopic("t", func(c *store.Config) { c.SegmentBytes = 1 << 20 })
-	const row = 16332
-	for _, n := range []int{0, 1, row - 100, row - 20, row - 10, row, row + 10, 2 * row, 5*row - 15, 1 << 19} {
-		for d := range 12 {
-			r.mustAppend(plain(p, n+d))
+
+	// A batch that is longer than this is split over several rows. See FORMAT.md.
+	const rowLen = 8152
+	for _, boundary := range []int{rowLen, 2 * rowLen, 5 * rowLen, 64 * rowLen} {
+		overhead := len(plain(p, boundary).Batch.Bytes) - boundary
+		for batchLen := boundary - 10; batchLen <= boundary+10; batchLen++ {
+			r.mustAppend(plain(p, batchLen-overhead))
 		}
+	}
+	for size := range 13 { // the smallest batches
+		r.mustAppend(plain(p, size))
 	}
 
 	r.expect()
