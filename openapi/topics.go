@@ -123,7 +123,8 @@ type Topic struct {
 
 // TopicTotals holds statistics summed over all partitions of a topic.
 type TopicTotals struct {
-	// The number of records that are still stored.
+	// The number of records that are still stored. On a gateway, it counts offsets, including those of Kafka's
+	// transaction markers.
 	Records int64 `json:"records" validate:"required" example:"3"`
 	// The number of records that were ever appended.
 	Appended int64 `json:"appended" validate:"required" example:"3"`
