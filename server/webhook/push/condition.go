@@ -2,18 +2,15 @@ package push
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/oncelog/oncelog/store/window"
 )
 
-const (
-	// statsWindowSeconds is the length of the sliding window over which request rates are averaged.
-	statsWindowSeconds = 20
-	// maxBusiestKeys is how many of the record keys with the largest backlog are reported for each partition.
-	maxBusiestKeys = 5
-)
+// maxBusiestKeys is how many of the record keys with the largest backlog are reported for each partition.
+const maxBusiestKeys = 5
 
 // Condition is a snapshot of a push subscription's health. It provides the data to tell whether delivery is
 // slow because the whole target is failing, or because one record key is failing or has a large backlog.
@@ -56,62 +53,6 @@ type PartitionCondition struct {
 	Busiest, BusiestFailing []window.Key
 }
 
-// attemptHistory holds statistics on a worker's recent delivery attempts.
-type attemptHistory struct {
-	since   time.Time // when the statistics were last reset by a change of settings
-	seconds [statsWindowSeconds]attemptCounts
-
-	newestAtLastSuccess       int64 // how many requests had been sent when the latest successful response arrived
-	failedSinceSuccess        int
-	lastFailure, lastOverload Attempt
-}
-
-// attemptCounts counts the delivery attempts that finished within one second.
-type attemptCounts struct {
-	second            int64 // the second that these counts cover, measured from attemptHistory.since
-	accepted, refused int
-}
-
-// recordAttempt updates the worker's statistics and its adaptive limiter with the result of a delivery attempt.
-// previous holds the record's earlier failures, or is nil. The caller must hold w.mu.
-func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, retry bool) {
-	now := time.Now()
-	h := &w.history
-	if a.Status != 0 {
-		w.gaveUpOnClosed = false
-	}
-
-	second := int64(now.Sub(h.since) / time.Second)
-	t := &h.seconds[second%statsWindowSeconds]
-	if t.second != second {
-		*t = attemptCounts{second: second}
-	}
-	switch {
-	case a.Delivered():
-		t.accepted++
-		h.newestAtLastSuccess, h.failedSinceSuccess = w.limiter.newestRequest, 0
-	case a.isOverloadStatus(), a.timedOut:
-		t.refused++
-	}
-
-	if !a.Delivered() {
-		h.lastFailure = *a
-		h.lastFailure.Answer = "" // do not retain the response body, which may quote a record that is later erased
-		if previous == nil || previous.newestAtLastFailure <= h.newestAtLastSuccess {
-			h.failedSinceSuccess++
-		}
-	}
-
-	if !retry {
-		// The record has not failed under the current partition lease, so the limiter treats this as a first
-		// attempt. Failures under earlier leases are ignored, because the target may have changed since.
-		previous = nil
-	}
-	if overloaded := w.limiter.recordAttempt(now, a, previous); overloaded {
-		h.lastOverload = h.lastFailure
-	}
-}
-
 // Limit returns the worker's current limit on requests in flight. After timeouts it is lower than the
 // configured [Target.Concurrency].
 func (w *Worker) Limit() int {
@@ -120,6 +61,7 @@ func (w *Worker) Limit() int {
 	return w.reportedConcurrencyLimit()
 }
 
+// reportedConcurrencyLimit is [Worker.Limit] for a caller that holds w.mu.
 func (w *Worker) reportedConcurrencyLimit() int {
 	if !w.limiter.adaptsConcurrency {
 		return 1
@@ -131,58 +73,58 @@ func (w *Worker) reportedConcurrencyLimit() int {
 // record keys with undelivered records.
 func (w *Worker) Condition() Condition {
 	w.mu.Lock()
-	now, h := time.Now(), &w.history
-	c := Condition{
-		Limit:        w.reportedConcurrencyLimit(),
-		LastAccepted: w.limiter.lastAccepted,
-		FailedSince:  h.failedSinceSuccess,
-		LastFailure:  h.lastFailure,
-		LastOverload: h.lastOverload,
-		Overloaded:   now.Sub(h.lastOverload.At.Add(h.lastOverload.Duration)) < statsWindowSeconds*time.Second,
-		Partitions:   map[int]PartitionCondition{},
-	}
-	c.Accepted, c.Refused = h.requestsPerSecond(now)
-
-	hasPermit, _ := w.limiter.hasPermit()
-	var pushers []*partitionPusher
-	ready := false
-	for _, pp := range w.pushers {
-		pushers = append(pushers, pp)
-		ready = ready || pp.window.Ready()
-	}
-	if waitsForSpacing := ready && hasPermit && now.Before(w.limiter.nextStart); waitsForSpacing {
-		c.AtRate = w.limiter.rateInterval > 0 && w.limiter.rateInterval >= w.limiter.gap
-		c.Overloaded = c.Overloaded || !c.AtRate
-	}
-	c.Starved = !ready && w.limiter.permitsInUse < w.limiter.maxPermits
+	c := w.overallCondition(time.Now())
+	pushers := slices.Collect(maps.Values(w.pushers))
 	w.mu.Unlock()
 
+	// Each partition takes the lock again, so that deliveries can continue in between.
+	c.Partitions = map[int]PartitionCondition{}
 	for _, pp := range pushers {
-		// Lock separately for each partition, so that deliveries can continue in between.
-		c.Partitions[pp.Partition] = pp.healthSnapshot()
+		c.Partitions[pp.Partition] = pp.condition()
 	}
 	return c
 }
 
-// requestsPerSecond returns the average rates of successful requests, and of throttled or timed-out requests,
-// over the last statsWindowSeconds.
-func (h *attemptHistory) requestsPerSecond(now time.Time) (accepted, refused float64) {
-	elapsed := now.Sub(h.since)
-	first := max(0, int64(elapsed/time.Second)-statsWindowSeconds+1)
-	span := max(1, elapsed.Seconds()-float64(first))
+// overallCondition returns a [Condition] without its partitions. The caller must hold w.mu.
+func (w *Worker) overallCondition(now time.Time) Condition {
+	history, limiter := &w.history, &w.limiter
+	accepted, refused := history.requestsPerSecond(now)
 
-	for _, t := range h.seconds {
-		if t.second >= first {
-			accepted += float64(t.accepted) / span
-			refused += float64(t.refused) / span
-		}
+	// The limiter spaces requests for two reasons: the configured rate, and a target that was overloaded.
+	hasReadyRecord := w.hasReadyRecord()
+	hasPermit, _ := limiter.hasPermit()
+	waitsForSpacing := hasReadyRecord && hasPermit && now.Before(limiter.nextStart)
+	isSpacedByRate := limiter.rateInterval > 0 && limiter.rateInterval >= limiter.gap
+
+	return Condition{
+		Limit:        w.reportedConcurrencyLimit(),
+		Accepted:     accepted,
+		Refused:      refused,
+		Overloaded:   history.hasRecentOverload(now) || waitsForSpacing && !isSpacedByRate,
+		LastOverload: history.lastOverload,
+		AtRate:       waitsForSpacing && isSpacedByRate,
+		Starved:      !hasReadyRecord && limiter.permitsInUse < limiter.maxPermits,
+		LastAccepted: limiter.lastAccepted,
+		FailedSince:  history.failedSinceSuccess,
+		LastFailure:  history.lastFailure,
 	}
-	return accepted, refused
 }
 
-func (pp *partitionPusher) healthSnapshot() PartitionCondition {
+// hasReadyRecord reports whether any partition has a record that could be sent now. The caller must hold w.mu.
+func (w *Worker) hasReadyRecord() bool {
+	for _, pp := range w.pushers {
+		if pp.window.Ready() {
+			return true
+		}
+	}
+	return false
+}
+
+// condition returns a snapshot of the partition's health. The caller must not hold Worker.mu.
+func (pp *partitionPusher) condition() PartitionCondition {
 	pp.w.mu.Lock()
 	defer pp.w.mu.Unlock()
+
 	c := PartitionCondition{
 		Open:        pp.window.Len(),
 		Failing:     pp.w.countFailingRecords(pp.Partition),

@@ -286,3 +286,27 @@ func (pp *partitionPusher) handleDeliveryResult(
 	}
 	return false
 }
+
+// recordAttempt passes the result of a delivery attempt to the worker's statistics, and to its adaptive limiter.
+// previous holds the record's earlier failures, or is nil. isRetry is true if the record has already failed under the
+// current partition lease. The caller must hold w.mu.
+func (w *Worker) recordAttempt(a *Attempt, previous *failingRecord, isRetry bool) {
+	if hasResponse := a.Status != 0; hasResponse {
+		w.gaveUpOnClosed = false
+	}
+
+	now := time.Now()
+	if a.Delivered() {
+		w.history.addSuccess(now, w.limiter.newestRequest)
+	} else {
+		w.history.addFailure(now, a, previous)
+	}
+
+	// The limiter ignores failures under earlier leases, because the target may have changed since.
+	if !isRetry {
+		previous = nil
+	}
+	if isOverloaded := w.limiter.recordAttempt(now, a, previous); isOverloaded {
+		w.history.lastOverload = w.history.lastFailure
+	}
+}
