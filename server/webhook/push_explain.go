@@ -75,6 +75,7 @@ func (s *Service) collectDiagnosisInput(
 		AtRateLimit:    c.AtRate,
 		Starved:        c.Starved,
 		FailedSince:    c.FailedSince,
+		GaveUpOnClosed: c.GaveUpOnClosed,
 		Busiest:        keys(numbers, all),
 		BusiestFailing: keys(numbers, func(p push.PartitionCondition) []window.Key { return p.BusiestFailing }),
 	}
@@ -118,7 +119,9 @@ func (s *Service) collectDiagnosisInput(
 }
 
 func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {
-	return diagnosis.Failure{At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts()}
+	return diagnosis.Failure{
+		At: a.At.Add(a.Duration), Status: a.Status, Result: a.Result(), Counts: a.Counts(), WasClosed: a.WasClosed(),
+	}
 }
 
 // keysWithLargestBacklog returns up to maxKeysInFinding record keys that have the most undelivered records in the

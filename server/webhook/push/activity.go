@@ -24,6 +24,7 @@ type failureAdviceInput struct {
 	breakerOpen       bool
 	earlierUnfinished bool // an earlier record is undelivered, so seeking past the failing one would skip it too
 	deadLetterAfter   int  // number of record-specific failures before dead-lettering; 0 without a dead-letter topic
+	gaveUpOnClosed    bool // see Worker.gaveUpOnClosed
 }
 
 // BlocksPartition reports whether all later records of the partition wait for the failing one, whatever their keys. It
@@ -35,7 +36,7 @@ func (w *Worker) Activity() map[int]Activity {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 
-	fc := failureAdviceInput{name: w.opts.Name, concurrent: !w.config.inOrder}
+	fc := failureAdviceInput{name: w.opts.Name, concurrent: !w.config.inOrder, gaveUpOnClosed: w.gaveUpOnClosed}
 	if t := w.config.target; t != nil && t.DeadLetterTopic != "" {
 		fc.deadLetterAfter = t.MaxAttempts
 	}
@@ -83,11 +84,15 @@ func (w *Worker) Failures() map[int]Failure {
 // target accepts other records. Call it only on a Failure taken from [Activity.Lowest], because others lack the
 // necessary state.
 func (f *Failure) WillGiveUp() bool {
-	if f.context.deadLetterAfter <= 0 || f.LetterRefused() {
+	if f.context.deadLetterAfter <= 0 || f.LetterRefused() || f.hasCountingStopped() {
 		return false
 	}
 	return f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord()
 }
+
+// hasCountingStopped reports whether the target closes the record's connections, and another record has already become
+// a dead letter for that reason.
+func (f *Failure) hasCountingStopped() bool { return f.context.gaveUpOnClosed && f.Last.WasClosed() }
 
 // BehindOpen reports whether an earlier record in the partition is still undelivered, in which case seeking
 // past the failing record would skip both. Call it only on a Failure taken from [Activity.Lowest], because

@@ -31,12 +31,11 @@ func (f *Failure) describeImpact() string {
 func (f *Failure) describeRemedy() string {
 	const resume = "oncelog push resume then retries at once."
 	counts := f.Last.Counts()
-	attemptsUsedUp := f.context.deadLetterAfter > 0 && f.counted >= f.context.deadLetterAfter
 
 	switch {
 	case f.LetterRefused():
 		return "Check that the dead-letter topic exists and takes records; " + resume + f.describeSkipCommand()
-	case f.Last.noResponseCause == causeClosed && attemptsUsedUp:
+	case f.hasCountingStopped() && f.context.deadLetterAfter > 0:
 		return "Closed connections make no more dead letters until the target answers. Get the target working again; " +
 			resume + f.describeSkipCommand()
 	case counts && f.context.deadLetterAfter > 0:

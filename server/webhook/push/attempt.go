@@ -76,6 +76,9 @@ func (a *Attempt) Counts() bool {
 	return a.noResponseCause != "" || a.recordSpecific
 }
 
+// WasClosed reports whether the target closed the connection without a response.
+func (a *Attempt) WasClosed() bool { return a.noResponseCause == causeClosed }
+
 // isOverloadStatus reports whether the target responded with 429 or 503.
 func (a *Attempt) isOverloadStatus() bool {
 	return a.Status == http.StatusTooManyRequests || a.Status == http.StatusServiceUnavailable

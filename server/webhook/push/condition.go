@@ -35,6 +35,9 @@ type Condition struct {
 	FailedSince int
 	// LastFailure is the most recent failed attempt.
 	LastFailure Attempt
+	// GaveUpOnClosed is true if a record was given up because the target closed the connection, and the target has
+	// not responded since. Further closed connections then make no dead letter.
+	GaveUpOnClosed bool
 	// Partitions has an entry for each partition that the worker currently leases.
 	Partitions map[int]PartitionCondition
 }
@@ -97,16 +100,17 @@ func (w *Worker) overallCondition(now time.Time) Condition {
 	isSpacedByRate := limiter.rateInterval > 0 && limiter.rateInterval >= limiter.gap
 
 	return Condition{
-		Limit:        w.reportedConcurrencyLimit(),
-		Accepted:     accepted,
-		Refused:      refused,
-		Overloaded:   history.hasRecentOverload(now) || waitsForSpacing && !isSpacedByRate,
-		LastOverload: history.lastOverload,
-		AtRate:       waitsForSpacing && isSpacedByRate,
-		Starved:      !hasReadyRecord && limiter.permitsInUse < limiter.maxPermits,
-		LastAccepted: limiter.lastAccepted,
-		FailedSince:  history.failedSinceSuccess,
-		LastFailure:  history.lastFailure,
+		Limit:          w.reportedConcurrencyLimit(),
+		Accepted:       accepted,
+		Refused:        refused,
+		Overloaded:     history.hasRecentOverload(now) || waitsForSpacing && !isSpacedByRate,
+		LastOverload:   history.lastOverload,
+		AtRate:         waitsForSpacing && isSpacedByRate,
+		Starved:        !hasReadyRecord && limiter.permitsInUse < limiter.maxPermits,
+		LastAccepted:   limiter.lastAccepted,
+		FailedSince:    history.failedSinceSuccess,
+		LastFailure:    history.lastFailure,
+		GaveUpOnClosed: w.gaveUpOnClosed,
 	}
 }
 

@@ -50,7 +50,7 @@ func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *
 		return false
 	}
 
-	closed := a.noResponseCause == causeClosed
+	closed := a.WasClosed()
 	if closed && pp.w.gaveUpOnClosed {
 		return false
 	}
@@ -249,7 +249,7 @@ func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, w
 // requeueForRetry schedules another delivery attempt for a record that could not be dead-lettered or skipped.
 // The caller must hold Worker.mu.
 func (pp *partitionPusher) requeueForRetry(last *Attempt) {
-	if last.noResponseCause == causeClosed {
+	if last.WasClosed() {
 		pp.w.gaveUpOnClosed = false
 	}
 

@@ -33,6 +33,7 @@ type Push struct {
 	AtRateLimit        bool // records are ready to send, and only the configured rate limit delays them
 	Starved            bool // concurrency is unused, because all pending records wait behind earlier ones with the same key
 	CircuitBreakerOpen bool
+	GaveUpOnClosed     bool // a closed connection has made a dead letter, so further ones do not until the target responds
 
 	Failing     int     // number of records that are waiting for a retry
 	FailedSince int     // number of distinct records that have failed since LastAccepted
@@ -49,6 +50,8 @@ type Failure struct {
 	Status int    // HTTP status code, or 0 if there was no response
 	Result string // outcome for display, such as "503 Service Unavailable"
 	Counts bool   // whether the failure counts towards dead-lettering the record
+
+	WasClosed bool // the target closed the connection without a response
 }
 
 // Record describes a record whose delivery keeps failing.

@@ -34,6 +34,8 @@ func TestDiagnose(t *testing.T) {
 	serial := func(p *Push) { p.Concurrency, p.Limit = 1, 1 }
 	healthy := func(p *Push) { p.Record, p.Failing, p.FailedSince = nil, 0, 0 }
 	starved := func(p *Push) { p.Starved = true }
+	closed := func(p *Push) { p.LastFailure.WasClosed, p.Record.Last.WasClosed = true, true }
+	gaveUp := func(p *Push) { p.GaveUpOnClosed, p.Record.WillDeadLetter = true, false }
 
 	full := func(p *Push) { p.Full = &Window{Records: 10_000, Busiest: keys(Key{"big", 9_990})} }
 	type changes = []func(*Push)
@@ -58,6 +60,21 @@ func TestDiagnose(t *testing.T) {
 			changes{letters},
 			openapi.CauseKeysFail,
 			"after 8 such failures", "seek",
+		},
+		{
+			"one customer's closed connections, after a dead letter", failingPush(0, true),
+			changes{letters, closed, gaveUp},
+			openapi.CauseKeysFail, "counting has stopped|" + skip, "becomes a dead letter",
+		},
+		{
+			"all connections are closed", failingPush(0, true),
+			changes{nothingSince, many, letters, closed},
+			openapi.CauseTargetFails, "The first record that fails 8 times", "each record",
+		},
+		{
+			"all connections are closed, after a dead letter", failingPush(0, true),
+			changes{nothingSince, many, letters, closed, gaveUp},
+			openapi.CauseTargetFails, "counting has stopped", "becomes a dead letter",
 		},
 		{
 			"one customer's 429 makes no letter", failingPush(429, false),

@@ -29,9 +29,24 @@ func (p *Push) explainFailingTarget() Verdict {
 		textIf(p.CircuitBreakerOpen, "Until an attempt succeeds, it makes only one a second."),
 		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
 		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
-		textIf(p.MaxAttempts > 0 && p.LastFailure.Counts,
-			fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
-				pluralize(p.MaxAttempts, "time"), p.formatCLICommand("push pause"))))
+		p.describeDeadLettersOfFailingTarget())
+}
+
+// describeDeadLettersOfFailingTarget says which records become dead letters if the target keeps failing in the same
+// way. It returns "" if such failures never count.
+func (p *Push) describeDeadLettersOfFailingTarget() string {
+	times := pluralize(p.MaxAttempts, "time")
+	switch {
+	case p.MaxAttempts == 0 || !p.LastFailure.Counts:
+		return ""
+	case p.LastFailure.WasClosed && p.GaveUpOnClosed:
+		return countingStoppedAdvice
+	case p.LastFailure.WasClosed:
+		return fmt.Sprintf("The first record that fails %s becomes a dead letter. "+
+			"Counting then stops until the target responds.", times)
+	}
+	return fmt.Sprintf("Meanwhile, each record that fails %s becomes a dead letter, unless you run %s.",
+		times, p.formatCLICommand("push pause"))
 }
 
 // explainOverloadedTarget returns the diagnosis for a webhook target that is overloaded or rate limited. It
@@ -119,6 +134,8 @@ func (p *Push) explainFailingRecords() Verdict {
 const (
 	mayFailForOthersAdvice = "The target has accepted nothing since this record first failed, " +
 		"so it may fail for others too."
+	countingStoppedAdvice = "A closed connection has already made a dead letter, " +
+		"so counting has stopped until the target responds."
 	perKeyOrderAdvice = "The records of one key go one after the other, so a higher --concurrency will not help. " +
 		"Make the target answer sooner, or, if their order does not matter, let the sender give them finer keys."
 )
@@ -147,10 +164,13 @@ func (p *Push) failingRecordAdvice() string {
 	}
 
 	letters := "The push never puts a record aside for such a failure."
-	if p.MaxAttempts == 0 {
+	switch {
+	case p.MaxAttempts == 0:
 		letters = textIf(r.Last.Counts, fmt.Sprintf(
 			"Or let the push put such records aside in a dead-letter topic, with %s.",
 			p.formatCLICommand("push update", "--dead-letter-topic TOPIC")))
+	case r.Last.WasClosed && p.GaveUpOnClosed:
+		letters = countingStoppedAdvice
 	}
 	return joinSentences(fix, letters, textIf(!r.HasEarlierUndelivered, fmt.Sprintf(
 		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
