@@ -30,16 +30,18 @@ func (s *Service) UpdateSource(
 			return nil, newUnknownSourceError(topic)
 		}
 
-		var in openapi.SourceRequest
-		if !s.opts.Key.decryptSetting(&old, &in.SourceSettings, &in.Secrets) {
+		var stored publicSourceSettings
+		var secrets []string
+		if !s.opts.Key.decryptSetting(&old, &stored, &secrets) {
 			return nil, newUndecryptableError("source")
 		}
-		storedPreset := in.Preset
+
+		in := openapi.SourceRequest{SourceSettings: stored.SourceSettings, Secrets: secrets}
 		if err := applyMergePatch(&in, change, cleared); err != nil {
 			return nil, err
 		}
 
-		setting, err := s.encodeSourceSetting(&t, &in, storedPreset)
+		setting, err := s.encodeSourceSetting(&t, &in, &stored)
 		return setting.Value, err
 	})
 	if err != nil {

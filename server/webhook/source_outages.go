@@ -42,6 +42,7 @@ func toOutageSource(src *Source) (_ outages.Source, exists bool) {
 	return outages.Source{
 		Topic:         src.stored.Topic,
 		TopicID:       src.stored.TopicID,
+		CreatedAtMs:   src.public.CreatedAtMs,
 		Undecryptable: src.isUndecryptable(),
 		SenderRetries: slices.Contains(presetsThatRetry, src.public.Preset),
 	}, true

@@ -98,6 +98,34 @@ func TestOutageDoesNotVouchForASourceThatWasReplaced(t *testing.T) {
 	})
 }
 
+func TestNewSourceHasNoEarlierOutage(t *testing.T) {
+	withWebhookEnv(t, 1, func(w *webhookEnv) {
+		w.TrackOutages()
+		w.createTopicWithSource("payments", "stripe")
+		w.createTopic("older", 1)
+		w.crashFor(10 * time.Minute)
+
+		w.advance(time.Second)
+		w.createTopicWithSource("newer", "stripe")
+		w.resetSecret("older")
+		for _, topic := range []string{"older", "newer"} {
+			if got := w.outages(topic); len(got) != 0 {
+				w.t.Errorf("the new source of %s has the outages %+v, want none", topic, got)
+			}
+		}
+
+		// A source that is replaced or updated is not new.
+		w.resetSecret("payments")
+		w.must(w.UpdateSource(w.t.Context(), "payments", &openapi.UpdateSourceRequest{}, nil))
+		if got := w.outages("payments"); len(got) != 1 {
+			w.t.Errorf("the updated source has the outages %+v, want one", got)
+		}
+		if f := w.wantFindings("hook-outage")[0]; f.Topic != "payments" {
+			w.t.Errorf("got the finding %+v, want it to name only the topic payments", f)
+		}
+	})
+}
+
 // The status page keeps reporting an outage, however many restarts follow it.
 func TestQuickRestartsHideNoOutage(t *testing.T) {
 	withWebhookEnv(t, 1, func(w *webhookEnv) {

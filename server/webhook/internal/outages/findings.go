@@ -11,7 +11,6 @@ import (
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/codec"
 	"github.com/oncelog/oncelog/server/internal/status"
-	"github.com/oncelog/oncelog/store"
 )
 
 // maxTopicsInOutageFinding is how many topics an outage alert lists by name. Further topics are only counted.
@@ -43,7 +42,6 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 	}
 
 	sources := t.config.Sources.All()
-	clockAhead := status.ClockAhead(t.config.Engine)
 	// Ignore outages that end in the future. They are recorded when a server starts with its clock far ahead,
 	// and their alerts would stay active until that time.
 	inFuture := func(o outage) bool { return o.To > now.Add(status.ClockTolerance).UnixMilli() }
@@ -57,16 +55,11 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 			continue
 		}
 
-		// If the lookup fails, the topic's creation time is zero, so the topic counts as affected by every
-		// outage.
-		topic, _ := t.config.Engine.Topic(store.Peek(ctx), src.Topic)
-		periods := t.periodsUnableToAcceptWebhooks(src.TopicID, heartbeat.Outages, now.UnixMilli())
-		all := outagesEndedAfter(periods, since)
+		all := outagesEndedAfter(t.periodsMissedBy(ctx, src, heartbeat.Outages, now), since)
 		all = slices.DeleteFunc(slices.Clone(all), inFuture)
-		created := topic.CreatedAt.Add(-clockAhead)
 		recentCount := len(outagesEndedAfter(all, now.Add(-attentionPeriod)))
-		recent.addTopic(src, computeRedeliveryPeriod(src, created, all[:recentCount]))
-		older.addTopic(src, computeRedeliveryPeriod(src, created, all[recentCount:]))
+		recent.addTopic(src, computeRedeliveryPeriod(src, all[:recentCount]))
+		older.addTopic(src, computeRedeliveryPeriod(src, all[recentCount:]))
 	}
 
 	findings := slices.Concat(recent.toFindings(status.LevelAttention), older.toFindings(status.LevelOver))
@@ -84,10 +77,10 @@ func (t *Tracker) Findings(ctx context.Context, now time.Time) []openapi.Finding
 // current sources are known, so it cannot promise that nothing was lost: a source may have been deleted since, or its
 // topic may have been deleted and created again. outages must be ordered newest first, and must not be empty.
 func newFindingWithoutAffectedTopics(sources []Source, outages []outage) openapi.Finding {
-	// If a source would have missed webhooks but is not affected, its topic is newer than the outage.
+	// If a source would have missed webhooks but is not affected, it is newer than the outage.
 	var newer []string
 	for _, src := range sources {
-		if computeRedeliveryPeriod(src, time.Time{}, outages) != (redeliveryPeriod{}) {
+		if computeRedeliveryPeriod(src, outages) != (redeliveryPeriod{}) {
 			newer = append(newer, src.Topic)
 		}
 	}
@@ -95,11 +88,11 @@ func newFindingWithoutAffectedTopics(sources []Source, outages []outage) openapi
 	advice := "The senders of the current sources retry by themselves. " +
 		"If another sender had a source then, have it redeliver that period."
 	if len(newer) > 0 {
-		advice = "You have created " + describeTopics(newer) + " since then. If a sender used an earlier topic " +
-			"or source at that time, have it redeliver that period."
+		advice = "You have created " + describeTopics(newer) + ", or a source there, since then. " +
+			"If a sender used an earlier topic or source at that time, have it redeliver that period."
 	}
 
-	period := computeRedeliveryPeriod(Source{}, time.Time{}, outages)
+	period := computeRedeliveryPeriod(Source{}, outages)
 	return openapi.Finding{
 		Code:     status.CodeHookOutage,
 		Level:    status.LevelOver,
@@ -148,11 +141,11 @@ func (r *topicsByRedeliveryPeriod) toFindings(level string) (findings []openapi.
 }
 
 // computeRedeliveryPeriod returns the period in which a source may have lost webhooks, or the zero value if
-// there is none. It ignores outages from before the topic was created, and short outages if the sender retries
-// automatically. outages must be ordered newest first.
-func computeRedeliveryPeriod(src Source, topicCreated time.Time, outages []outage) (period redeliveryPeriod) {
+// there is none. It ignores short outages if the sender retries automatically. outages must be ordered newest
+// first.
+func computeRedeliveryPeriod(src Source, outages []outage) (period redeliveryPeriod) {
 	for _, o := range outages {
-		if src.SenderRetries && o.isShort() || topicCreated.UnixMilli() >= o.To {
+		if src.SenderRetries && o.isShort() {
 			continue
 		}
 		period = redeliveryPeriod{from: o.From, to: max(period.to, o.To), multipleOutages: period.to != 0 || o.Merged}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/internal/settings"
+	"github.com/oncelog/oncelog/server/internal/status"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -60,8 +61,9 @@ func parseOrZero[V any](stored []byte) V {
 // Source is what a [Tracker] needs to know about a topic's webhook source.
 type Source struct {
 	Topic, TopicID string
-	Undecryptable  bool // whether the server's key cannot decrypt the source's secrets
-	SenderRetries  bool // whether the sender is known to retry failed webhooks for at least five minutes
+	CreatedAtMs    int64 // in Unix milliseconds; 0 if unknown
+	Undecryptable  bool  // whether the server's key cannot decrypt the source's secrets
+	SenderRetries  bool  // whether the sender is known to retry failed webhooks for at least five minutes
 }
 
 func (src Source) settingKey() settings.Key {
@@ -239,18 +241,37 @@ func (t *Tracker) latestHeartbeat() (newest storedHeartbeat) {
 	return newest
 }
 
-// List returns the recent periods in which a topic could not accept webhooks, newest first. The result is never
-// nil.
+// List returns the recent periods in which a topic's source could not accept webhooks, newest first. The result
+// is never nil.
 func (t *Tracker) List(ctx context.Context, topicID string) []openapi.HookOutage {
 	// Write any pending heartbeat first, so that a request right after startup sees the outage that has just
 	// ended.
 	t.writeHeartbeat(ctx, false)
 
 	list := []openapi.HookOutage{}
-	if a := t.durable.Load(); a != nil {
-		for _, o := range t.periodsUnableToAcceptWebhooks(topicID, a.Outages, t.config.Now().UnixMilli()) {
-			list = append(list, openapi.HookOutage{From: formatMillis(o.From), To: formatMillis(o.To)})
-		}
+	heartbeat := t.durable.Load()
+	src, exists := t.config.Sources.Find(topicID)
+	if heartbeat == nil || !exists {
+		return list
+	}
+
+	for _, o := range t.periodsMissedBy(ctx, src, heartbeat.Outages, t.config.Now()) {
+		list = append(list, openapi.HookOutage{From: formatMillis(o.From), To: formatMillis(o.To)})
 	}
 	return list
+}
+
+// periodsMissedBy returns the periods in which a source could not accept webhooks, newest first. It leaves out the
+// server's outages from before the source existed.
+func (t *Tracker) periodsMissedBy(ctx context.Context, src Source, serverOutages []outage, now time.Time) []outage {
+	// If the lookup fails, the topic's creation time is zero, which leaves out no outage.
+	topic, _ := t.config.Engine.Topic(store.Peek(ctx), src.Topic)
+	topicCreatedAt := topic.CreatedAt.Add(-status.ClockAhead(t.config.Engine))
+	serverOutages = outagesEndedAfter(serverOutages, topicCreatedAt)
+
+	// A time in the future comes from a clock that was wrong, and would hide real outages.
+	if createdAt := time.UnixMilli(src.CreatedAtMs); !createdAt.After(now) {
+		serverOutages = outagesEndedAfter(serverOutages, createdAt)
+	}
+	return t.periodsUnableToAcceptWebhooks(src.TopicID, serverOutages, now.UnixMilli())
 }
