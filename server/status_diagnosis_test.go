@@ -72,7 +72,7 @@ func TestSequenceGapFinding(t *testing.T) {
 		skipped.Store(0) // back to the time of the engine, which dates the refusals
 		appendTo(t, s, 0, stranger, 3, farAhead, 1, http.StatusConflict)
 		wantFindings(t, nextStatus(t, s), "ok", "attention out-of-order-sequence Producer 1",
-			"over out-of-order-sequence Producer 0")
+			"attention out-of-order-sequence Producer 1", "over out-of-order-sequence Producer 0")
 		serveJSON(s, http.MethodDelete, "/topics/t", "")
 		wantFindings(t, nextStatus(t, s), "ok")
 	}, skipping)

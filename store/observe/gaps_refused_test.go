@@ -143,8 +143,8 @@ func TestSupersededGapsNeitherCrowdOutNorHideARealOne(t *testing.T) {
 		r.failAndGoOn(pid, epochs+1, 1)
 		r.wantCommit("", appendOf(p, pid, epochs+2, 0, "a", 1))
 
-		if got := r.Troubles(); len(got) != 1 || got[0].IsSuperseded() || got[0].Producer.Epoch != epochs {
-			t.Errorf("Troubles = %+v, want the gap of epoch %d", got, epochs)
+		if got := r.Troubles(); len(got) != 2 || got[0].IsSuperseded() || got[0].Producer.Epoch != epochs {
+			t.Errorf("Troubles = %+v, want the gap of epoch %d, and the newest superseded one", got, epochs)
 		}
 	})
 }

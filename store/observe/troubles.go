@@ -140,15 +140,15 @@ func (e *Engine) isLateSingleAppend(r *store.RefusedAppend) bool {
 	return e.isKafka && r.Code == store.CodeProducerFenced && isSingleAppend && !e.isNamed(r.Producer.ID)
 }
 
-// Troubles returns one summary of recently rejected appends for each producer, partition and error code. It
-// implements [store.Outcomes].
+// Troubles returns one summary of recently rejected appends for each producer, partition and error code, and one
+// for each open gap. It implements [store.Outcomes].
 func (e *Engine) Troubles() []store.Trouble {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 
 	var out []store.Trouble
-	for k := range e.gaps.byProducer {
-		if g := e.gaps.newestVisible(k); g != nil {
+	for g := range e.gaps.all {
+		if !g.Hidden {
 			out = append(out, g.report())
 		}
 	}
@@ -163,7 +163,7 @@ func (e *Engine) Troubles() []store.Trouble {
 			}
 		}
 		for k, t := range table.resolved.all() {
-			if code != store.CodeOutOfOrderSequence || e.gaps.newestVisible(k) == nil {
+			if code != store.CodeOutOfOrderSequence || !e.gaps.hasVisible(k) {
 				out = append(out, *t)
 			}
 		}

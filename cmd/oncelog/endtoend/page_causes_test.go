@@ -22,7 +22,7 @@ func TestPageCountsARefusedBatchAsMissingAfterANewEpoch(t *testing.T) {
 	s.mustSend(1, 0, paidOrderJSON)
 
 	p := openPage(t, g)
-	p.waitForMainText("sequences 3 to 103 are missing.")
+	p.waitForMainText("sequences 3 to 103 of epoch 0 may be missing.")
 }
 
 // wantProducersNeedingAttention waits until the list marks exactly these producers, with and without its filter.

@@ -125,7 +125,13 @@ export function findingList(refresh, open) {
     element,
     show(findings) {
       const before = new Set(element.querySelectorAll("details"));
-      rows(findings, rowOf);
+      // A producer's gaps in two epochs can begin in the same millisecond, and must not share a row.
+      const uses = new Map();
+      rows(findings, (f) => {
+        const key = rowOf(f);
+        uses.set(key, (uses.get(key) ?? 0) + 1);
+        return `${key} ${uses.get(key)}`;
+      });
       const first = element.querySelector("details");
       if (open && first !== null && !before.has(first)) {
         first.open = true;
