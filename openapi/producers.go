@@ -119,6 +119,36 @@ type ProducerList struct {
 	Items []ProducerSummary `json:"items" validate:"required"`
 	// The pageToken of the next page; null on the last page.
 	NextPageToken *string `json:"nextPageToken" validate:"required" extensions:"x-nullable"`
+	// Only with `withFindings=true`: up to `limit` further producers that match the filters. They have an open
+	// finding, or have left a gap within the last day and have no state. Those with an open finding come first.
+	WithFindings []ProducerWithFinding `json:"withFindings,omitzero"`
+	// True if `withFindings` is incomplete because of `limit`; otherwise absent.
+	HasMoreWithFindings bool `json:"hasMoreWithFindings,omitzero"`
+}
+
+// ProducerWithFinding is a producer that a finding names. If it has no state, because it has stored nothing or has
+// expired, the fields describe its last refused batch instead of its newest stored one.
+type ProducerWithFinding struct {
+	// The producer's name; absent for an unnamed producer.
+	Name string `json:"name,omitempty" example:"importer"`
+	// The producer ID.
+	PID int64 `json:"pid" validate:"required" example:"0"`
+	// The producer's highest epoch.
+	Epoch int64 `json:"epoch" validate:"required" example:"0"`
+	// The number of partitions in which the producer has unexpired state.
+	Partitions int `json:"partitions" validate:"required" example:"0"`
+	// True if the producer has stored batches, but has no state any more; otherwise absent.
+	HasExpired bool `json:"hasExpired,omitzero"`
+	// The topic of the producer's newest batch.
+	Topic string `json:"topic" validate:"required" example:"orders"`
+	// The partition of that batch.
+	Partition int `json:"partition" validate:"required" maximum:"1023" example:"0"`
+	// The sequence number after that batch; 0 if the producer has no state.
+	NextSeq int64 `json:"nextSeq" validate:"required" example:"0"`
+	// The time of that batch.
+	LastTimestamp string `json:"lastTimestamp" validate:"required" format:"date-time" example:"2026-01-02T03:04:05.678Z"`
+	// The producer's appends, counted by outcome.
+	Counters ProducerCounters `json:"counters" validate:"required"`
 }
 
 // Producer is one producer and its state in each partition.

@@ -81,6 +81,8 @@ type producerListQuery struct {
 	stateFilter func(p *producerListRow, now time.Time) bool // nil matches producers in any state
 	limit       int
 	after       []int64 // sortKey of the last producer on the previous page; nil for the first page
+
+	withFindings bool // the response also lists the producers that findings name
 }
 
 // parseProducerListQuery parses the query parameters of GET /producers.
@@ -114,6 +116,7 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 			q.addError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
 		}
 	}
+	p.withFindings = q.boolParam("withFindings")
 
 	limit, token := q.parsePagination(sortedProducerTokenPrefix)
 	p.limit = limit
@@ -138,24 +141,39 @@ func (p *producerListQuery) matchesSearch(st store.Engine, id int64) bool {
 		strings.Contains(strings.ToLower(status.NameOf(st, id)), p.search)
 }
 
+// newRow returns a producer's row, with its counters and its sort key.
+func (p *producerListQuery) newRow(o store.Outcomes, s *store.ProducerSummary, hasTrouble bool) producerListRow {
+	row := producerListRow{ProducerSummary: *s, counters: o.Counters(s.ID, nil), hasTrouble: hasTrouble}
+	row.sortKey = [2]int64{p.sign * p.key(&row), p.sign * s.ID}
+	return row
+}
+
+// matchesIDAndState reports whether a producer passes the filters pid and state.
+func (p *producerListQuery) matchesIDAndState(row *producerListRow, now time.Time) bool {
+	return (p.pid < 0 || row.ID == p.pid) && (p.stateFilter == nil || p.stateFilter(row, now))
+}
+
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
+//
+// It also fills in the summaries of the troubled producers that have state, wherever they are in the list.
 func (p *producerListQuery) findPage(
-	ctx context.Context, st store.Engine, now time.Time,
+	ctx context.Context, st store.Engine, now time.Time, troubled map[int64]*troubledProducer,
 ) ([]producerListRow, error) {
 	o := status.OutcomesOf(st)
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
 	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 
-	byID := p.sort == "pid" && p.sign > 0
+	// In the engine's own order, the scan can be limited to the page, unless troubled producers may be elsewhere.
+	canScanPageOnly := p.sort == "pid" && p.sign > 0 && len(troubled) == 0
 	after, size := int64(-1), maxPageSize
 	switch {
 	case p.pid >= 0:
 		after, size = p.pid-1, 1
-	case byID && p.after != nil:
+	case canScanPageOnly && p.after != nil:
 		after = p.after[1]
 	}
-	if byID && p.stateFilter == nil && p.search == "" {
+	if canScanPageOnly && p.stateFilter == nil && p.search == "" {
 		size = min(size, p.limit+1)
 	}
 
@@ -172,11 +190,12 @@ func (p *producerListQuery) findPage(
 		sums, err := st.Producers(ctx, p.topic, after, size)
 		for _, s := range sums {
 			after = s.ID
-			row := producerListRow{ProducerSummary: s, counters: o.Counters(s.ID, nil), hasTrouble: hasTrouble[s.ID]}
-			row.sortKey = [2]int64{p.sign * p.key(&row), p.sign * s.ID}
+			if t := troubled[s.ID]; t != nil {
+				t.summary = s
+			}
 
-			otherProducer := p.pid >= 0 && s.ID != p.pid
-			if otherProducer || p.stateFilter != nil && !p.stateFilter(&row, now) {
+			row := p.newRow(o, &s, hasTrouble[s.ID])
+			if !p.matchesIDAndState(&row, now) {
 				continue
 			}
 			onEarlierPage := p.after != nil && slices.Compare(row.sortKey[:], p.after) <= 0
@@ -192,7 +211,7 @@ func (p *producerListQuery) findPage(
 		}
 
 		exhausted := len(sums) < size || p.pid >= 0
-		pageComplete := byID && best.Len() > p.limit
+		pageComplete := canScanPageOnly && best.Len() > p.limit
 		if err = cmp.Or(err, ctx.Err()); err != nil || exhausted || pageComplete {
 			return best.Items(), err
 		}
@@ -209,7 +228,13 @@ func (p *producerListQuery) servePage(
 		}
 	}
 
-	sums, err := p.findPage(store.Peek(r.Context()), st, now)
+	var troubled map[int64]*troubledProducer
+	if p.withFindings {
+		troubled = findTroubledProducers(st, p.topic, now)
+	}
+
+	ctx := store.Peek(r.Context())
+	sums, err := p.findPage(ctx, st, now, troubled)
 	if err != nil {
 		return err
 	}
@@ -218,5 +243,13 @@ func (p *producerListQuery) servePage(
 		return fmt.Sprintf(p.pageTokenFormat(), s.sortKey[0], s.sortKey[1])
 	})
 	items := mapSlice(sums, func(s *producerListRow) openapi.ProducerSummary { return toAPIProducerSummary(st, s) })
-	return sendJSONOnceReplicated(r.Context(), x, st, openapi.ProducerList{Items: items, NextPageToken: next})
+	list := openapi.ProducerList{Items: items, NextPageToken: next}
+
+	if p.withFindings {
+		for i := range sums {
+			delete(troubled, sums[i].ID)
+		}
+		list.WithFindings, list.HasMoreWithFindings = p.listTroubled(ctx, st, now, troubled)
+	}
+	return sendJSONOnceReplicated(r.Context(), x, st, list)
 }

@@ -71,3 +71,37 @@ func TestPageShowsTheOwnerOfAProducerName(t *testing.T) {
 	p.waitForMainText("This name belongs to the tokens named <b>acme.")
 	p.saveScreenshot("producer-owner")
 }
+
+func TestPageFiltersProducersWithFindingsByTopic(t *testing.T) {
+	g := newPageServer(t)
+	ids := map[string]string{}
+	for _, topic := range []string{"orders", "orders-eu", "fleet"} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+		s := g.newManualProducer(topic, 0)
+		s.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, `1`)
+		ids[topic] = s.id()
+	}
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true) // the page tries the text as a topic's whole name first
+	p.visit("#/producers", "Producers – oncelog")
+	for filter, topic := range map[string]string{"orders": "orders", "FLE": "fleet", "-eu": "orders-eu"} {
+		p.fill("#filter-topic", filter)
+		p.waitUntil(fmt.Sprintf(`[...document.querySelectorAll("tbody th a")].map((a) => a.textContent).join() === %q`, ids[topic]))
+	}
+}
+
+func TestPageSaysThatItListsOnlySomeProducersWithFindings(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("sales", 1, openapi.TopicConfig{})
+	const pageSize = 100
+	for range pageSize + 1 {
+		g.newManualProducer("sales", 0).wantRefused(producer.CodeOutOfOrderSequence, 0, 100_000, `1`)
+	}
+
+	p := openPage(t, g)
+	p.visit("#/producers", "Producers – oncelog")
+
+	p.waitForMainText("Showing the first 100. Search or sort to find others.")
+	p.saveScreenshot("fleet-producers")
+}

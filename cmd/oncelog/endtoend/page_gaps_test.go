@@ -4,7 +4,10 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
+
+	"github.com/chromedp/chromedp"
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
@@ -121,5 +124,58 @@ func TestPageFindsProducersByPartOfAnID(t *testing.T) {
 
 		p.fill("#filter-producer", s.id()[len(s.id())/2:])
 		p.waitUntil(`document.querySelector('tbody a[href="#/producers/` + s.id() + `"]')`)
+	}
+}
+
+// leaveGapAndStartNewEpoch has a producer of the topic orders skip sequences from 3 on, and then follow the finding's advice.
+func leaveGapAndStartNewEpoch(g *serverProcess) *manualProducer {
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s := g.newManualProducer("orders", 0)
+	s.mustSend(0, 0, `0`, `1`, `2`)
+	s.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, `3`) // a small gap would raise its finding only after a while
+	s.mustSend(1, 0, `3`)
+	return s
+}
+
+func TestPageSaysHowToEndTheAlarmOfAnEarlierEpoch(t *testing.T) {
+	g := newPageServer(t)
+	s := leaveGapAndStartNewEpoch(g)
+
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.waitForText(".urgent", "sequences 3 to 20,000 of epoch 0 may be missing.")
+	p.waitForText(".urgent", "has gone on under epoch 1, so the server cannot tell")
+	p.wantHealthCheck(http.StatusServiceUnavailable)
+	if isPageOnKafka() {
+		p.wantNoMainText("producers expire") // a gateway expires no producers
+		return
+	}
+
+	command := strings.Fields(p.copyWithButton(".urgent", "Copy"))
+	g.oncelog(command[1:slices.Index(command, "--url")]...)
+	p.wantHealthCheck(http.StatusOK)
+
+	s.mustSend(2, 0, `4`)
+	p.waitUntil(`document.querySelector('[aria-label="Recent events"]').textContent.includes("was ended on request")`)
+	p.wantHealthCheck(http.StatusOK)
+}
+
+func TestPageShowsTheGapsOfTwoEpochs(t *testing.T) {
+	g := newPageServer(t)
+	s := leaveGapAndStartNewEpoch(g)
+	s.wantRefused(producer.CodeOutOfOrderSequence, 1, 30_000, `4`)
+	gaps := []string{"sequences 3 to 20,000 of epoch 0 may be missing.", "sequences 1 to 29,999 are missing."}
+
+	p := openPage(t, g)
+	for _, gap := range gaps {
+		p.waitForText(".urgent", gap)
+	}
+	p.waitForText("#sentence", "1 producer needs attention.")
+	eval[chromedp.Void](p, `document.querySelectorAll(".urgent details").forEach((d) => { d.open = true })`)
+	p.saveScreenshot("two-gaps")
+
+	p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
+	for _, gap := range gaps {
+		p.waitForText(".gap-sentence", gap)
 	}
 }

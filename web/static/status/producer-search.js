@@ -16,7 +16,7 @@ const namedTopics = 5;
  */
 export async function searchProducers(topic, parameters, signal) {
   const producersOf = async (/** @type {string} */ name) =>
-    ({ page: await get(`/producers${query({ ...parameters, topic: name })}`, signal), ifEmpty: "There are no producers to show." });
+    ({ page: await get(`/producers${query({ ...parameters, topic: name, withFindings: true })}`, signal), ifEmpty: "There are no producers to show." });
 
   const exact = await producersOf(topic).catch((error) => {
     if (error.code === "unknown-topic") {
@@ -36,4 +36,24 @@ export async function searchProducers(topic, parameters, signal) {
 
   const names = `${items.map((t) => t.name).join(", ")}${nextPageToken === null ? "" : " and more"}`;
   return { page: { items: [], nextPageToken: null }, ifEmpty: items.length === 0 ? "No topic matches." : `Several topics match: ${names}. Enter one of them.` };
+}
+
+/**
+ * Returns the rows of the list. Producers that the server has added because of a finding come first.
+ * @param {components["schemas"]["ProducerList"]} page
+ * @returns {object[]}
+ */
+export function producerRows({ items, withFindings = [] }) {
+  return [...withFindings.map(rowWithFinding), ...items];
+}
+
+/**
+ * Returns a row like those of the ordinary list, with a remark if the producer has no state.
+ * @param {components["schemas"]["ProducerWithFinding"]} producer
+ * @returns {object}
+ */
+function rowWithFinding(producer) {
+  const { topic, partition, nextSeq, partitions, hasExpired } = producer;
+  const row = { ...producer, newest: { topic, partition, lastSeq: nextSeq - 1 } };
+  return partitions > 0 ? row : { ...row, remark: hasExpired ? "expired" : "nothing stored" };
 }

@@ -3,21 +3,21 @@
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Finding"]} Finding */
 /** @typedef {components["schemas"]["Refusal"]} Refusal */
-/** @typedef {components["schemas"]["PartitionProducer"] & {refused: Refusal[], gap?: Finding}} Position */
+/** @typedef {components["schemas"]["PartitionProducer"] & {refused: Refusal[], gaps: Finding[]}} Position */
 
 import { count, range } from "./format.js";
 import { partitionName } from "./partition-lines.js";
 import { compareNames } from "./view.js";
 
 /**
- * Returns a producer's partitions, each with its refusals and the finding about its gap. Those with a current problem
+ * Returns a producer's partitions, each with its refusals and the findings about its gaps. Those with a current problem
  * come first, then those that have had one, and then the rest.
  * @param {components["schemas"]["Producer"]} producer
  * @param {Finding[]} findings those about this producer
  * @returns {Position[]}
  */
 export function troubledFirst(producer, findings) {
-  const gaps = new Map(findings.filter((f) => f.code === "out-of-order-sequence").map((f) => [partitionName(f), f]));
+  const gapsIn = (/** @type {string} */ name) => findings.filter((f) => f.code === "out-of-order-sequence" && partitionName(f) === name);
   const refusalsIn = (/** @type {string} */ name) => producer.rejected.filter((r) => partitionName(r) === name);
   const withOpenFinding = new Set(findings.filter((f) => f.level !== "over").map(partitionName));
 
@@ -29,7 +29,7 @@ export function troubledFirst(producer, findings) {
     return p.refused.length > 0 || p.held !== undefined || outOfOrder + fenced + reused > 0 ? 1 : 2;
   };
 
-  return producer.partitions.map((p) => ({ ...p, refused: refusalsIn(partitionName(p)), gap: gaps.get(partitionName(p)) }))
+  return producer.partitions.map((p) => ({ ...p, refused: refusalsIn(partitionName(p)), gaps: gapsIn(partitionName(p)) }))
     .sort((a, b) => rank(a) - rank(b) || compareNames(a.topic, b.topic) || a.partition - b.partition);
 }
 
