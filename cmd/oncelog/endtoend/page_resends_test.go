@@ -2,9 +2,11 @@ package endtoend
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -75,4 +77,54 @@ func TestPageSaysWhyARecordWaits(t *testing.T) {
 	_, err = g.client.Claim(t.Context(), "payments", "billing", openapi.ClaimRequest{Member: "m"})
 	must(t, err)
 	p.waitForText(`[data-consumer="billing"]`, "The consumer has not processed it yet.")
+}
+
+func TestPageAsksBeforeAStoryDeliversARecordTwice(t *testing.T) {
+	_, p, target := openDeadLetters(t, 1)
+	const shop = `[data-consumer="shop"]`
+	eval[string](p, `location.hash = "#/story/payments/0/0"`)
+	p.wantButtons(shop, "Resend")
+	p.recordWrites()
+
+	target.respond(http.StatusOK)
+	p.do(chromedp.SendKeys(chromedp.CSS(shop+" button"), kb.Enter))
+	p.waitForText(shop+" .tag", "resent")
+
+	// The second Enter opens the question, and the third cancels it.
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.waitForText("dialog", "once more?")
+	p.do(chromedp.KeyEvent(kb.Enter))
+	p.waitUntil(`!document.querySelector("dialog")`)
+	p.wantWrites("POST resend")
+
+	p.clickButton(shop, "Resend")
+	p.clickButton("dialog", "Send again")
+	target.awaitResends("0", "0")
+	target.respond(http.StatusOK)
+}
+
+func TestPagePromisesNoDeadLetterAfterCountingHasStopped(t *testing.T) {
+	for name, concurrency := range map[string]int{"one at a time": 1, "concurrent": 8} {
+		t.Run(name, func(t *testing.T) {
+			g := newPageServer(t, "--push-allow", "127.0.0.1")
+			target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+				panic(http.ErrAbortHandler) // this closes the connection
+			}))
+			t.Cleanup(target.Close)
+			g.createTopic("payments", 1, openapi.TopicConfig{})
+			g.createTopic("payments-failed", 1, openapi.TopicConfig{})
+			g.appendEvents("payments", 5)
+			g.putPush("payments", "shop", openapi.PushRequest{
+				URL: target.URL, DeadLetterTopic: "payments-failed", MaxAttempts: new(1), Concurrency: &concurrency,
+			})
+
+			p := openPage(t, g)
+			p.visit("#/consumers/payments/shop", "shop – oncelog")
+
+			p.waitForText("#letters-open", "1 open")
+			p.waitForText("main", "counting has stopped until the target responds")
+			p.wantNoMainText("becomes a dead letter")
+			p.saveScreenshot("counting-stopped-" + name)
+		})
+	}
 }

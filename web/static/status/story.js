@@ -75,9 +75,17 @@ export function story(topic, position, name, changed) {
     const result = h("div", { class: "part case-result", role: "status" });
     let linked = ""; // what the element related was written for
     let isDeadLetter = false;
+    let needsConfirmation = false;
     const again = action("Resend", result, async () => {
+      // The button stays after a delivery and keeps the focus, so a second Enter must not be enough.
+      if (needsConfirmation && !await askToSendAgain(consumer)) {
+        return;
+      }
+
       const options = { ifOpen: isDeadLetter, isDeadLetter };
-      replace(result, resendNote(position, await resend(topic, consumer, position, options), options));
+      const resent = await resend(topic, consumer, position, options);
+      needsConfirmation = resent.result === "accepted" || resent.closed === true;
+      replace(result, resendNote(position, resent, options));
       changed(false);
     });
     return {
@@ -175,6 +183,15 @@ export function story(topic, position, name, changed) {
   }
 
   return { element, load };
+}
+
+/**
+ * Asks whether to resend a record although the last resend has succeeded, or has found its dead letter closed.
+ * @param {string} consumer
+ * @returns {Promise<boolean>}
+ */
+function askToSendAgain(consumer) {
+  return ask(`Send this record to "${consumer}" once more?`, "Send again", h("p", null, "The target may then get it twice."));
 }
 
 /**
