@@ -59,6 +59,27 @@ const topic = storedTopic.get() || `docs-${crypto.getRandomValues(new Uint32Arra
 storedTopic.set(topic);
 let spec;
 
+// The tour's first step creates that topic, but a reader may begin with any example that writes to it. This happens
+// only once, so that a topic which the reader has deleted stays deleted.
+const storedHasTopic = storedText("sessionStorage", `oncelog.docs.created${root}`);
+const topicURL = `${serverURL}/topics/${topic}`;
+
+async function createTopicFor(request) {
+  const writesToTopic = ["POST", "PUT"].includes(request.method) && request.url.startsWith(`${topicURL}/`);
+  if (writesToTopic && storedHasTopic.get() === "") {
+    const authorization = new Headers(request.headers).get("Authorization");
+    // If this fails, the example's own response says what is wrong.
+    await fetch(topicURL, { method: "PUT", headers: authorization === null ? {} : { authorization } }).then(noteTopic, () => {});
+  }
+  return request;
+}
+
+function noteTopic(response) {
+  if (response.ok && response.url === topicURL) {
+    storedHasTopic.set("true");
+  }
+}
+
 function useProducerID(pid) {
   storedID.set(String(pid));
   use(pid);
@@ -102,7 +123,9 @@ async function show() {
     defaultModelsExpandDepth: -1, // the schemas are shown with the operations
     syntaxHighlight: { activated: false },
     showMutatedRequest: false,
+    requestInterceptor: createTopicFor,
     responseInterceptor(response) {
+      noteTopic(response);
       if (response.status === 201 && new URL(response.url).pathname === `${root}/producers`) {
         const old = Number(storedID.get()); // without one, the examples have 0
         useProducerID(response.obj.pid);
