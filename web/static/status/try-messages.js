@@ -36,7 +36,7 @@ export function requestLines(path, headers, body) {
  * @returns {Line[]}
  */
 function bodyLines(body, decisive) {
-  const all = (layOut(body) ?? body).split("\n");
+  const all = (layOut(body)?.trim() ?? body).split("\n");
   const lines = all.slice(0, maxLines).map((text) => ({ text: shortenLine(text), isHighlighted: decisive.test(text) }));
   return all.length > maxLines ? [...lines, { text: `… (${counted(all.length - maxLines, "more line")})`, isHighlighted: false }] : lines;
 }

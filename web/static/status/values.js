@@ -1,5 +1,5 @@
-// Turns keys and values into text. They are never parsed, because JSON.parse rounds numbers above
-// 2^53.
+// Turns keys and values into text. What JSON.parse returns is never shown, because it rounds numbers
+// above 2^53.
 
 /** Decodes base64. */
 export function bytesOf(base64) {
@@ -26,11 +26,24 @@ const token = /\s*(?:("(?:[^"\\\u0000-\u001f]|\\.)*")|(-?(?:0|[1-9]\d*)(?:\.\d+)
 const deepest = 16; // levels; deeper ones stay on their line
 const longest = 2 << 20; // characters
 
+function isJSON(text) {
+  try {
+    JSON.parse(text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /**
- * Indents JSON and leaves its tokens as they are. Returns null if there is something else than
- * JSON tokens, a bracket is not closed, or the result would be too long. It does not check anything else.
+ * Indents JSON, and changes nothing but the white space between its tokens. Returns null if the text
+ * is not exactly one JSON value, or if the result would be too long.
  */
 export function layOut(json) {
+  if (json.length > longest || !isJSON(json)) {
+    return null;
+  }
+
   const open = [];
   let out = "";
   let empty = false; // right behind an opening bracket
@@ -38,7 +51,7 @@ export function layOut(json) {
   const line = (inside = open.length) => (inside > deepest ? "" : `\n${"  ".repeat(open.length)}`);
   const end = json.trimEnd().length;
   while (token.lastIndex < end) {
-    const m = Math.max(end, out.length) > longest ? null : token.exec(json);
+    const m = out.length > longest ? null : token.exec(json);
     if (m === null) {
       return null;
     }
@@ -54,9 +67,7 @@ export function layOut(json) {
       continue;
     }
     if (closes) {
-      if (open.pop() !== (sign === "}" ? "{" : "[")) {
-        return null;
-      }
+      open.pop();
       out += empty ? sign : line(open.length + 1) + sign;
     } else if (sign === ",") {
       out += `,${line()}`;
@@ -65,5 +76,5 @@ export function layOut(json) {
     }
     empty = false;
   }
-  return open.length === 0 && out !== "" ? out : null;
+  return json.slice(0, json.length - json.trimStart().length) + out + json.slice(end);
 }
