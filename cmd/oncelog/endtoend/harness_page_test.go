@@ -347,9 +347,21 @@ func (p *page) search(text string) {
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
 }
 
+// summaryForStore returns the summary of a search as the test's server words it. A gateway counts offsets.
+func summaryForStore(summary string) string {
+	if !isPageOnKafka() {
+		return summary
+	}
+	return strings.NewReplacer(
+		" records.", " offsets.", " record.", " offset.", "(1 searched)", "(1 offset searched)", " searched)", " offsets searched)",
+	).Replace(summary)
+}
+
 // wantSearchResults waits until the search has ended with the summary, and lists the records at the given positions.
 func (p *page) wantSearchResults(summary string, positions ...string) {
 	p.tb.Helper()
+	summary = summaryForStore(summary)
+
 	// On a slow machine, a search for half of a typed text can end with the same summary, and is then replaced.
 	eventually(p.tb, func() error {
 		p.waitForText("#search-progress", summary)

@@ -145,3 +145,43 @@ func TestPageDropsADeletedSnapshotAndProducer(t *testing.T) {
 	must(t, g.client.DeleteProducer(t.Context(), "importer"))
 	p.waitUntil(`document.querySelector('main [role="alert"]') && !document.querySelector("[data-fact]")`)
 }
+
+func TestPageCountsNoDeletedRecordsInAnOpenSearch(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendTexts("orders", "other", "note 1", "note 2", "other", "note 4")
+	p := openPage(t, g)
+	p.visit("#/topics/orders/0?q=note", "orders/0 – oncelog")
+	p.wantSearchResults("3 matches in 5 records.", "1", "2", "4")
+
+	g.oncelog("topic", "trim", "orders", "--partition", "0", "--before", "1")
+	p.wantSearchResults("3 matches in 4 records.", "1", "2", "4")
+	if isPageOnKafka() {
+		return // a gateway erases no records
+	}
+
+	g.oncelog("topic", "erase", "orders", "--partition", "0", "--offset", "2")
+	p.wantSearchResults("2 matches in 3 records.", "1", "4")
+	g.oncelog("topic", "erase", "orders", "--partition", "0", "--offset", "3")
+	p.wantSearchResults("2 matches in 2 records.", "1", "4")
+}
+
+func TestPageDropsTheNameOfADeletedProducerFromASnapshot(t *testing.T) {
+	skipPageTestOnKafka(t, "takes no snapshots")
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	claim, err := g.client.ClaimProducer(t.Context(), "till-of-anna")
+	must(t, err)
+	s := &manualProducer{g: g, topic: "orders", pid: claim.PID}
+	s.mustSend(*claim.Epoch, 0, paidOrderJSON)
+	_, err = g.client.TakeSnapshots(t.Context(), producer.SnapshotFilter{})
+	must(t, err)
+
+	p := openPage(t, g)
+	p.visit("#/snapshots/orders/0/1", "Snapshot of orders/0 at offset 1 – oncelog")
+	p.waitForMainText("till-of-anna")
+
+	must(t, g.client.DeleteProducer(t.Context(), "till-of-anna"))
+	p.waitForMainText("Producer " + s.id())
+	p.wantNoMainText("till-of-anna")
+}

@@ -125,3 +125,25 @@ func TestPageNamesTheTopicsWhoseConsumersItCannotSee(t *testing.T) {
 		}
 	}
 }
+
+func TestPageSaysThatATokenDoesNotCoverATopic(t *testing.T) {
+	g := newPageServerWithAuth(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	createWorkerConsumer(t, g, "payments")
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.useToken(g.createToken("--scope", "admin:orders", "--name", "anna"))
+
+	for hash, title := range map[string]string{
+		"#/consumers/payments/billing": "billing",
+		"#/topics/payments":            "payments",
+		"#/topics/payments/0":          "payments/0",
+		"#/story/payments/0/0":         "Story of offset 0",
+	} {
+		p.visit(hash, title+" – oncelog")
+		p.waitForMainText(`This token does not cover topic "payments"`)
+		p.wantNoMainText("scope")
+		p.saveScreenshot("uncovered" + strings.ReplaceAll(hash[1:], "/", "-"))
+	}
+}

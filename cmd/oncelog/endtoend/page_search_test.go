@@ -78,8 +78,6 @@ func TestPageSearchesAndExports(t *testing.T) {
 
 	p.search("note-17")
 	p.waitForText("#event-found", "at offset 1 of orders/1.")
-	p.search("body:type=x")
-	p.waitForText(`[aria-label="Records"] [role="alert"]`, "body:")
 	p.search("")
 	p.waitUntil(`location.hash === "#/topics/orders" && document.querySelectorAll(".records li").length === 4`)
 }
@@ -115,7 +113,7 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	}).observe(document.querySelector("main"), { childList: true, subtree: true })`)
 	p.search("customer24999@")
 	p.waitForText("#search-progress", "Stopped: ")
-	p.waitForText("#search-progress", " of 1,000,000 records.")
+	p.waitForText("#search-progress", summaryForStore(" of 1,000,000 records."))
 	if share := eval[float64](p, `document.querySelector("progress").value`); share <= 0 || share >= 0.5 {
 		t.Errorf("the progress is %v after the first match, want between 0 and 0.5", share)
 	}
@@ -130,7 +128,7 @@ func TestPageSearchesAMillionRecords(t *testing.T) {
 	p.wantSearchResults("40 matches in 1,000,000 records.", want...)
 
 	p.search("example.org") // every record matches, so the search pauses
-	p.waitForText("#search-progress", "Stopped: 100 matches in 100 of 1,000,000 records.")
+	p.waitForText("#search-progress", summaryForStore("Stopped: 100 matches in 100 of 1,000,000 records."))
 }
 
 func TestPageShowsNothingOfADeletedTopic(t *testing.T) {
@@ -154,4 +152,32 @@ func TestPageShowsNothingOfADeletedTopic(t *testing.T) {
 		p.wantNoMainText("has paid")
 		must(t, g.client.DeleteTopic(t.Context(), "orders"))
 	}
+}
+
+func TestPageShowsOnlyWhatIsWrongWithASearch(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("empty", 1, openapi.TopicConfig{})
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendTexts("orders", "order 0")
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+
+	for _, c := range []struct{ view, search, want string }{
+		{"orders", strings.Repeat("x", 2000), "The search has a text of more than 1024 bytes."},
+		{"orders/0", "from=99", "The offset is after the end of the partition."},
+		{"empty", "body:i=7", "A condition has a wrong place"},
+		{"orders", "body:i=7", "A condition has a wrong place"},
+	} {
+		p.visit("#/topics/"+c.view, c.view+" – oncelog")
+		p.search(c.search)
+		p.waitForText("#search-understood", "Nothing was searched. "+c.want)
+		for _, words := range []string{"Stopped", "Continue", "Export", "request failed", "Records where", "event id"} {
+			p.wantNoMainText(words)
+		}
+	}
+	p.saveScreenshot("search-invalid")
+
+	p.search("order")
+	p.wantSearchResults("1 match in 1 record.", "p0 #0")
+	p.waitForMainText("Export all matches")
 }

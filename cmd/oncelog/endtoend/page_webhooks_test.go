@@ -150,3 +150,43 @@ func TestPageFindsEventsWithoutAdmin(t *testing.T) {
 	p.useToken(g.createToken("--scope", "admin", "--name", "admin"))
 	p.waitForText(`[data-fact="Preset"]`, "standard")
 }
+
+func TestPageListsLateSignaturesInOneRow(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
+	sendLate := func(age time.Duration) {
+		newHookSender(t, "standard").wantStatus(http.StatusUnauthorized, g.url+"/hooks/payments", "evt", paidOrderJSON, time.Now().Add(-age))
+	}
+	sendLate(10 * time.Minute)
+	sendLate(time.Hour)
+
+	p := openPage(t, g)
+	p.visit("#/topics/payments", "payments – oncelog")
+	p.waitForText(".refusals", "2 times")
+
+	sendLate(3 * time.Hour)
+	p.waitForText(".refusals", "3 times")
+	if rows := p.texts(".refusals li"); len(rows) != 1 || !strings.Contains(rows[0], "its time is 3h") {
+		t.Errorf("got the rows %q, want one with the newest age", rows)
+	}
+}
+
+func TestPageListsNoOutageFromBeforeASourceExisted(t *testing.T) {
+	skipPageTestOnKafka(t, "records no outages")
+	g := newPageServer(t)
+	g.createTopic("commits", 1, openapi.TopicConfig{})
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.putSource("commits", openapi.SourceSettings{Preset: "github"})
+	g.restart(false)
+
+	p := openPage(t, g)
+	p.visit("#/topics/commits", "commits – oncelog")
+	p.waitForMainText("Have the sender redeliver its events.")
+
+	g.putSource("payments", openapi.SourceSettings{Preset: "github"})
+	p.visit("#/topics/payments", "payments – oncelog")
+	p.waitForText(`[data-fact="Preset"]`, "github")
+	p.wantNoMainText("redeliver")
+	p.wantNoMainText("turned away")
+}

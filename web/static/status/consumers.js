@@ -192,8 +192,8 @@ export function consumer(topic, name) {
     "Partitions were added to this topic. To keep each key in order, an added partition waits for the older records of its keys.");
   const positions = panel("Positions", overall.element, schedule, waits, report, list.element);
   const foreign = needsScope("inspect", "This consumer belongs to another caller. To show its positions and dead letters, the page");
-  const ifForeign = (error) => {
-    if (error.code !== "forbidden") {
+  const ifForeign = async (error) => {
+    if (error.code !== "forbidden" || !await hasScope("consume", topic)) { // the token may not read the topic at all
       throw error;
     }
     return null;

@@ -77,6 +77,20 @@ export class Deletions {
   }
 
   /**
+   * Returns how many records a partition has at most below an offset. That is exact if the partition ends there.
+   * @param {number} partition
+   * @param {number} end
+   * @returns {number}
+   */
+  mostRecordsBelow(partition, end) {
+    const known = this.#partitions.get(partition);
+    if (known === undefined || known.nextOffset < end) {
+      return Infinity;
+    }
+    return Math.min(recordCount(known), Math.max(0, end - known.earliestOffset));
+  }
+
+  /**
    * Call this before a read, and the result with the records of that read. It spares them a check for earlier erasures.
    * @returns {(records: Position[]) => void}
    */

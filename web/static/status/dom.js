@@ -92,11 +92,12 @@ export function breakable(text) {
   return text.split(/(?=\/)/).map((part, i) => [i > 0 && h("wbr"), part]);
 }
 
-/** Returns a list of names and values: facts(["Size"]) gives {element, set({Size: "1 KiB"})}. */
+/** Returns a list of names and values: facts(["Size"]) gives {element, set({Size: "1 KiB"}), relabel("Size", text)}. */
 export function facts(names, props) {
   const values = Object.fromEntries(names.map((name) => [name, h("dd", { "data-fact": name }, "–")]));
   return {
     element: h("dl", { class: "facts", ...props }, names.map((name) => h("div", null, h("dt", null, name), values[name]))),
+    relabel: (name, text) => setText(values[name].previousSibling, text),
     set(texts) {
       for (const [name, text] of Object.entries(texts)) {
         if (values[name].textContent !== text) {

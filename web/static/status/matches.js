@@ -13,10 +13,14 @@ import { isTextOnly } from "./conditions.js";
 import { readPartitions, recordCount } from "./deletions.js";
 import { h, replace, setText } from "./dom.js";
 import { count, counted } from "./format.js";
+import { isGateway } from "./permissions.js";
 import { recordList } from "./records.js";
 import { pastFailure } from "./view.js";
 
 const matchesAtOnce = 100; // then the search pauses, or a common word would fill the browser's memory
+
+/** What to call the parameters of a read in a sentence about a mistake. */
+const subjects = new Map([["where", "A condition"], ["key", "The condition on the key"], ["contains", "The search"]]);
 
 /**
  * Starts a search among the records that exist now. It reads one partition after the other, because the cursor of a
@@ -25,10 +29,12 @@ const matchesAtOnce = 100; // then the search pauses, or a common word would fil
  * @param {string | undefined} partition undefined: all of them
  * @param {Selection} selection
  * @param {Deletions} deletions
- * @param {(isEmpty: boolean) => void} listed is called when the list may have new rows. isEmpty: nothing matches at all
+ * @param {object} listeners
+ * @param {(isEmpty: boolean) => void} listeners.onMatches is called when the list may have new rows. isEmpty: nothing matches at all
+ * @param {(mistake: string) => void} listeners.onMistake is called if the server refuses the search as invalid
  * @returns {Part}
  */
-export function matches(topic, partition, selection, deletions, listed) {
+export function matches(topic, partition, selection, deletions, { onMatches, onMistake }) {
   /** @type {Match[]} */
   let found = [];
   /** @type {Stretch[] | undefined} */
@@ -36,6 +42,7 @@ export function matches(topic, partition, selection, deletions, listed) {
   /** @type {AbortController | null} null while the search is not running */
   let running = null;
   let isClosed = false;
+  let unit = "record"; // what the totals count; on Kafka, they include the markers of transactions
   const list = recordList(topic, partition, selection.contains);
   /** @type {HTMLProgressElement} */
   const bar = h("progress", { "aria-label": "Progress of the search" });
@@ -43,23 +50,31 @@ export function matches(topic, partition, selection, deletions, listed) {
   const trouble = h("div", { class: "part" });
   const button = h("button", { type: "button", class: "small-button", id: "search-stop", onclick: () => (running === null ? run() : running.abort()) });
 
+  const isDone = () => stretches?.every((s) => s.next >= s.end) ?? false;
+
   function show() {
+    showProgress();
+    list.show(found);
+    if (stretches !== undefined && !isClosed) {
+      onMatches(isDone() && found.length === 0);
+    }
+  }
+
+  function showProgress() {
     const sum = (/** @type {(s: Stretch) => number} */ of) => (stretches ?? []).reduce((n, s) => n + of(s), 0);
-    const [searched, total] = [sum((s) => Math.min(s.next - s.first, s.records)), sum((s) => s.records)];
-    const done = stretches?.every((s) => s.next >= s.end) ?? false;
+    const remaining = (/** @type {Stretch} */ s) => Math.min(s.records, deletions.mostRecordsBelow(s.partition, s.end));
+    const [searched, total] = [sum((s) => Math.min(s.next - s.first, remaining(s))), sum(remaining)];
+    const done = isDone();
+
     setText(words, summary(searched - sum((s) => s.unread), total, done));
     words.ariaBusy = String(running !== null); // so that a screen reader says only the result
     setText(button, running === null ? "Continue" : "Stop");
     bar.value = total === 0 ? 0 : searched / total;
     bar.hidden = button.hidden = done;
-    list.show(found);
-    if (stretches !== undefined && !isClosed) {
-      listed(done && found.length === 0);
-    }
   }
 
   function summary(/** @type {number} */ searched, /** @type {number} */ total, /** @type {boolean} */ done) {
-    const [sofar, records] = [counted(found.length, "match", "matches"), counted(total, "record")];
+    const [sofar, records] = [counted(found.length, "match", "matches"), counted(total, unit)];
     if (stretches === undefined) {
       return running === null ? "Nothing was searched." : "Searching…";
     }
@@ -71,7 +86,7 @@ export function matches(topic, partition, selection, deletions, listed) {
       return `${sofar} in ${records}.`;
     }
     // A text may be the idempotency key of a record that does not contain it.
-    return isTextOnly(selection) ? `No record contains this text (${count(total)} searched).` : `No match in ${records}.`;
+    return isTextOnly(selection) ? `No record contains this text (${unit === "record" ? count(total) : records} searched).` : `No match in ${records}.`;
   }
 
   async function run() {
@@ -81,7 +96,8 @@ export function matches(topic, partition, selection, deletions, listed) {
     replace(trouble);
     show();
     try {
-      stretches ??= await stretchesOf(topic, partition, signal);
+      unit = await isGateway() ? "offset" : "record";
+      stretches ??= await stretchesOf(topic, partition, selection, signal);
       for (const stretch of stretches) {
         while (stretch.next < stretch.end && found.length < wanted) {
           const finishRead = deletions.beginRead();
@@ -92,7 +108,10 @@ export function matches(topic, partition, selection, deletions, listed) {
         }
       }
     } catch (error) {
-      if (!signal.aborted) {
+      const mistake = mistakeIn(error);
+      if (mistake !== undefined && !signal.aborted) {
+        onMistake(mistake);
+      } else if (!signal.aborted) {
         replace(trouble, pastFailure(error));
       }
     }
@@ -105,10 +124,16 @@ export function matches(topic, partition, selection, deletions, listed) {
     element: h("div", { class: "part" }, h("div", { class: "search-state" }, words, bar, button), trouble, list.element),
     async dropDeleted(signal) {
       const deleted = await deletions.findDeleted(found, signal);
-      if (deleted.size > 0) {
-        found = found.filter((r) => !deleted.has(r));
-        show();
+      if (deleted.size === 0) {
+        showProgress(); // other records than the matches may have been deleted
+        return;
       }
+
+      for (const stretch of stretches ?? []) {
+        stretch.records -= found.filter((r) => r.partition === stretch.partition && deleted.has(r)).length;
+      }
+      found = found.filter((r) => !deleted.has(r));
+      show();
     },
     close() {
       isClosed = true;
@@ -118,16 +143,45 @@ export function matches(topic, partition, selection, deletions, listed) {
 }
 
 /**
+ * Returns what is wrong with a search that the server has refused, or undefined if the error has another cause.
+ * @param {unknown} error
+ * @returns {string | undefined}
+ */
+function mistakeIn(error) {
+  if (!(error instanceof Problem)) {
+    return undefined;
+  }
+  if (error.code === "offset-out-of-range") {
+    return "The offset is after the end of the partition.";
+  }
+  if (error.code !== "malformed-request") {
+    return undefined;
+  }
+
+  // The server names the parameters of its API, which the user has not typed.
+  const [, parameter, fault] = /^(\w+): (.*)/s.exec(error.message) ?? [];
+  const subject = subjects.get(parameter);
+  return subject === undefined ? `The server has refused the search: ${error.message}.` : `${subject} ${fault}.`;
+}
+
+/**
  * Returns the present offsets of one partition, or of all.
  * @param {string} topic
  * @param {string | undefined} partition
+ * @param {Selection} selection
  * @param {AbortSignal} signal
  * @returns {Promise<Stretch[]>}
  */
-async function stretchesOf(topic, partition, signal) {
+async function stretchesOf(topic, partition, selection, signal) {
   /** @type {components["schemas"]["Partition"][]} */
   const all = partition === undefined ? await readPartitions(topic, signal) : [await get(path`/topics/${topic}/partitions/${partition}`, signal)];
-  return all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, records: recordCount(p), unread: 0 }));
+  const stretches = all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, records: recordCount(p), unread: 0 }));
+
+  // Only the server knows whether a search is valid, so it must get one read even if there is nothing to search.
+  if (stretches.every((s) => s.next >= s.end)) {
+    await readOn(topic, { ...stretches[0] }, selection, 1, signal);
+  }
+  return stretches;
 }
 
 /**

@@ -60,6 +60,14 @@ export async function serverCan(capability) {
 }
 
 /**
+ * Returns whether the server stores its records in Kafka.
+ * @returns {Promise<boolean>}
+ */
+export async function isGateway() {
+  return (await readLimits()).isGateway === true;
+}
+
+/**
  * Hides an element until the token's permissions are known. A server without access control allows everything.
  * @template {HTMLElement} Element
  * @param {Element} element

@@ -58,18 +58,32 @@ export function recordPanel(topic, partition, refresh) {
 
   function showRecords() {
     const { selection, mistake } = parseSearch(box.value.trim(), whole);
-    searching = mistake === undefined && selection !== null;
-    shown?.close();
-    if (mistake === undefined) {
-      shown = selection === null ? newest(topic, partition, deletions) : matches(topic, partition, selection, deletions, onMatches);
-      replace(understood, selection && [describeSearch(selection), !isTextOnly(selection) && textInstead()]);
-    } else {
-      shown = undefined;
-      replace(understood, h("p", { class: "note wait small" }, `Nothing was searched. ${mistake}`), textInstead());
+    if (mistake !== undefined) {
+      showMistake(mistake);
+      return null;
     }
-    replace(results, shown?.element);
-    links?.select(mistake === undefined ? selection : undefined);
+
+    searching = selection !== null;
+    shown?.close();
+    shown = selection === null ? newest(topic, partition, deletions) : matches(topic, partition, selection, deletions, { onMatches, onMistake: showMistake });
+    replace(understood, selection && [describeSearch(selection), !isTextOnly(selection) && textInstead()]);
+    replace(results, shown.element);
+    links?.select(selection);
     return selection;
+  }
+
+  // Shows only what is wrong with the search, whether the page or the server has found it.
+  function showMistake(/** @type {string} */ mistake) {
+    const { selection } = parseSearch(box.value.trim(), whole);
+    const hasConditions = selection === null || !isTextOnly(selection);
+
+    searching = false;
+    shown?.close();
+    shown = undefined;
+    named.find(undefined);
+    replace(understood, h("p", { class: "note wait small" }, `Nothing was searched. ${mistake}`), hasConditions && textInstead());
+    replace(results);
+    links?.select(undefined);
   }
 
   function onMatches(/** @type {boolean} */ isEmpty) {

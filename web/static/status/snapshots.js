@@ -210,7 +210,7 @@ export function snapshot(topic, partition, offset) {
       const names = await producerNames(partitionAt, signal);
       verification.hidden = !await hasScope("admin", topic);
       about.set({ Producers: count(s.producers), Taken: moment(s.createdAt), Reason: reasonOf(s), Size: bytes(s.bytes), Checksum: s.crc });
-      showLines(s.items.map((p) => ({ ...p, name: names.get(p.pid) })), (/** @type {SavedProducer} */ p) => `${p.pid} ${s.crc}`);
+      showLines(s.items.map((p) => ({ ...p, name: names.get(p.pid) })), (/** @type {SavedProducer} */ p) => `${p.pid} ${p.name} ${s.crc}`);
       none.hidden = s.items.length > 0;
       explanation.hidden = !none.hidden;
       pages.show(s.nextPageToken);

@@ -51,18 +51,26 @@ export function source(topic) {
   };
 }
 
+// The numbers and durations in a reason, such as a signature's age or a body's size, differ between requests that are
+// refused for the same cause. The server's findings ignore them in the same way.
+const measurements = /(\d[\d.,]*[hms]*)+/g;
+const reasonOf = (/** @type {{detail: string}} */ { detail }) => detail.replace(measurements, "0");
+
 /**
- * Returns the list of refusals. Those with the same reason share a line.
+ * Returns the list of refusals. Those with the same reason share a line, which quotes the newest of them.
  * @returns {{element: HTMLElement, show: (newestFirst: Source["refusals"]) => void}}
  */
 function refusals() {
   const list = h("ol", { class: "findings refusals" });
   const none = h("p", { class: "muted small none" }, "This server has refused no webhooks for this topic since it started.");
   const rows = keyed(list, (/** @type {Refusal} */ r) => {
-    const when = h("span", { class: "faint small when" });
+    const [detail, when] = [h("span"), h("span", { class: "faint small when" })];
     return {
-      element: h("li", null, h("p", null, h("a", { class: "tag", href: root + path`/problems/${r.code}` }, r.code), h("span", null, localTimes(r.detail)), when)),
-      update: (/** @type {Refusal} */ now) => setText(when, `${ago(now.at)}${now.times > 1 ? `, ${count(now.times)} times` : ""}`),
+      element: h("li", null, h("p", null, h("a", { class: "tag", href: root + path`/problems/${r.code}` }, r.code), detail, when)),
+      update(/** @type {Refusal} */ now) {
+        setText(detail, localTimes(now.detail));
+        setText(when, `${ago(now.at)}${now.times > 1 ? `, ${count(now.times)} times` : ""}`);
+      },
     };
   });
   return {
@@ -71,10 +79,10 @@ function refusals() {
       /** @type {Map<string, Refusal>} */
       const reasons = new Map();
       for (const r of newestFirst) {
-        const same = reasons.get(r.detail) ?? { ...r, times: 0 };
-        reasons.set(r.detail, { ...same, times: same.times + 1 });
+        const same = reasons.get(reasonOf(r)) ?? { ...r, times: 0 };
+        reasons.set(reasonOf(r), { ...same, times: same.times + 1 });
       }
-      rows([...reasons.values()], (/** @type {Refusal} */ r) => r.detail);
+      rows([...reasons.values()], reasonOf);
       list.hidden = reasons.size === 0;
       none.hidden = reasons.size > 0;
     },

@@ -10,12 +10,17 @@ import { savedField, savedState, saveState } from "./view-state.js";
 
 const goneCodes = ["unknown-topic", "unknown-partition", "unknown-consumer", "unknown-snapshot", "unknown-producer-id"];
 
+// The server says this if none of the token's scopes is for the topic of a request.
+const uncoveredWords = "the caller's topics and prefixes do not cover";
+const isUncoveredTopic = (error) => error.code === "forbidden" && error.message.includes(uncoveredWords);
+
 /**
  * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
  * seconds, and on refresh(), and shows its error. above are the links of the breadcrumbs.
  *
  * Sentences such as "There is no topic yet" have the class none. They are hidden unless the last load has succeeded.
- * With isAboutTopic, the view shows only the error once its topic, partition, consumer, snapshot or producer is gone.
+ * With isAboutTopic, the view shows only the error once its topic, partition, consumer, snapshot or producer is gone,
+ * or if the token does not cover its topic.
  */
 export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds = 2, isAboutTopic = false }, ...content) {
   const trouble = h("div");
@@ -32,7 +37,7 @@ export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds 
   }, (error) => {
     setAttribute(element, "data-unsure", true);
     showFailure(trouble, error);
-    if (isAboutTopic && goneCodes.includes(error.code)) {
+    if (isAboutTopic && (goneCodes.includes(error.code) || isUncoveredTopic(error))) {
       while (trouble.nextSibling !== null) {
         removed.push(element.removeChild(trouble.nextSibling));
       }
@@ -107,8 +112,10 @@ export function failure(error) {
   if (!(error instanceof Problem)) {
     throw error;
   }
-  return h("p", { class: "note lost", role: "alert" }, `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}. `,
-    error.code === "forbidden" && !error.message.includes("scope") && "This needs a token with the admin scope. ", // it is another caller's
+  const isOfAnotherCaller = error.code === "forbidden" && !error.message.includes("scope") && !isUncoveredTopic(error);
+  const message = error.message.replace(uncoveredWords, "this token does not cover");
+  return h("p", { class: "note lost", role: "alert" }, `${message.charAt(0).toUpperCase()}${message.slice(1)}. `,
+    isOfAnotherCaller && "This needs a token with the admin scope. ",
     error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
     error.code === "forbidden" && [" ", anotherToken()]);
 }
@@ -183,7 +190,7 @@ export function searchBox(name, oninput) {
 const pageSize = 100; // rows
 
 /**
- * Returns a table: {element, order, searchText(), show(rows, more, searched), showPage(rows, id, more), sayIfEmpty(text)}.
+ * Returns a table: {element, order, searchText(), show(rows, more, searched), showPage(rows, id, more), sayIfEmpty(text), relabel(id, text)}.
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
@@ -313,6 +320,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   return {
     element, order,
     searchText: () => words.value.trim(),
+    relabel: (id, text) => setText(heads[columns.findIndex((c) => c.id === id)].firstChild, text),
     sayIfEmpty(text) {
       empty = text;
     },
