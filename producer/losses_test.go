@@ -39,7 +39,7 @@ func (w *world) expireInTwoPartitions() {
 	}
 }
 
-// describeTopicAsAGateway makes the server omit the topic's creation time.
+// describeTopicAsAGateway makes the server say that the topic is in Kafka.
 func (w *world) describeTopicAsAGateway() {
 	mux := http.NewServeMux()
 	mux.Handle("/", w.handler)
@@ -92,6 +92,23 @@ func TestProducerWarnsOnceOfLostRecords(t *testing.T) {
 				sendToTwoPartitions(t, p, 2)
 				log.Want(c.want...)
 			})
+		})
+	}
+}
+
+// Another partition count must not hide the gap in the producer's sequence.
+func TestProducerWarnsOfATopicThatReturnsWithAnotherCount(t *testing.T) {
+	for _, partitions := range []int{1, 6} {
+		inWorld(t, func(t *testing.T, w *world) {
+			log := logtest.Capture(t)
+			p := w.producer()
+			defer closeProducer(t, p)
+			noError(t, writeBySend(t.Context(), p, keyedRecord(0, 3)))
+
+			w.recreateTopic(partitions)
+			noError(t, writeBySend(t.Context(), p, keyedRecord(0, 3)))
+
+			log.Want("has lost acknowledged records")
 		})
 	}
 }

@@ -98,3 +98,16 @@ func (a *Append) CheckRouting(partitions int) error {
 		Err:    ErrRoutingOutdated,
 	}
 }
+
+// ExplainGap returns the error for an outdated [Append.PartitionCount] if a growth can be why the batches before this
+// one are missing, and otherwise nil. It takes the topic's number of partitions and its [Topic.Version].
+//
+// A topic that has fewer partitions, or has never been changed, was rolled back or created again. Its gap is real, and
+// is how the producer learns that acknowledged records are lost.
+func (a *Append) ExplainGap(partitions int, version int64) error {
+	mayHaveGrown := partitions > a.PartitionCount && version > 1
+	if !mayHaveGrown {
+		return nil
+	}
+	return a.CheckPartitionCount(partitions)
+}
