@@ -25,6 +25,24 @@ func TestKeyExpirySaysThatStoredKeysKeepTheirTime(t *testing.T) {
 	g.wantNoMention("topic update t --retention 400d", "keys")
 }
 
+func TestKeyExpirySaysThatSevenDaysIsTheDefault(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+
+	g.wantOutputContains(0, "topic create t --key-expiry 7d", "is the default")
+	g.wantNoMention("topic update t --key-expiry 8d", "default")
+	g.wantOutputContains(0, "topic update t --key-expiry 168h", "is the default")
+}
+
+func TestTrimSaysThatItKeepsTheIdempotencyKeys(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+	g.appendTexts("t", "a")
+
+	g.wantOutputContains(0, "topic trim t --before latest", "keeps the idempotency keys")
+}
+
 func TestBackwardSeekSaysThatResultsAreStoredAgain(t *testing.T) {
 	t.Parallel()
 	g := newServerProcess(t)
@@ -94,4 +112,13 @@ func TestTopicDeleteSaysHowManyDeadLettersItHides(t *testing.T) {
 			g.wantOutputContains(0, "topic delete "+topic, "has hidden 2 open dead letters")
 		})
 	}
+}
+
+func TestDeletingAStreamWithTheScopeProduceSpeaksOfNoDeadLetters(t *testing.T) {
+	t.Parallel()
+	g := newServerWithAuth(t, "--stream-prefix", "chat.")
+	asWriter := " --token-file " + writeTempFile(t, g.createToken("--scope", "produce:chat."))
+
+	g.wantOutputContains(0, "topic create chat.1"+asWriter)
+	g.wantNoMention("topic delete chat.1"+asWriter, "dead letter")
 }
