@@ -3150,10 +3150,14 @@ export interface components {
         };
         /** @description ProducerList is a page of producers. */
         ProducerList: {
+            /** @description True if `withFindings` is incomplete because of `limit`; otherwise absent. */
+            hasMoreWithFindings?: boolean;
             /** @description The producers on this page. */
             items: components["schemas"]["ProducerSummary"][];
             /** @description The pageToken of the next page; null on the last page. */
             nextPageToken: string | null;
+            /** @description Only with `withFindings=true`: up to `limit` further producers that match the filters. They have an open finding, or have left a gap within the last day and have no state. Those with an open finding come first. */
+            withFindings?: components["schemas"]["ProducerWithFinding"][];
         };
         /** @description ProducerSummary aggregates a producer's state over all partitions in which it has not expired. */
         ProducerSummary: {
@@ -3196,6 +3200,59 @@ export interface components {
              * @example 0
              */
             pid: number;
+        };
+        /** @description ProducerWithFinding is a producer that a finding names. If it has no state, because it has stored nothing or has expired, the fields describe its last refused batch instead of its newest stored one. */
+        ProducerWithFinding: {
+            /** @description The producer's appends, counted by outcome. */
+            counters: components["schemas"]["ProducerCounters"];
+            /**
+             * Format: int64
+             * @description The producer's highest epoch.
+             * @example 0
+             */
+            epoch: number;
+            /** @description True if the producer has stored batches, but has no state any more; otherwise absent. */
+            hasExpired?: boolean;
+            /**
+             * Format: date-time
+             * @description The time of that batch.
+             * @example 2026-01-02T03:04:05.678Z
+             */
+            lastTimestamp: string;
+            /**
+             * @description The producer's name; absent for an unnamed producer.
+             * @example importer
+             */
+            name?: string;
+            /**
+             * Format: int64
+             * @description The sequence number after that batch; 0 if the producer has no state.
+             * @example 0
+             */
+            nextSeq: number;
+            /**
+             * Format: int32
+             * @description The partition of that batch.
+             * @example 0
+             */
+            partition: number;
+            /**
+             * Format: int64
+             * @description The number of partitions in which the producer has unexpired state.
+             * @example 0
+             */
+            partitions: number;
+            /**
+             * Format: int64
+             * @description The producer ID.
+             * @example 0
+             */
+            pid: number;
+            /**
+             * @description The topic of the producer's newest batch.
+             * @example orders
+             */
+            topic: string;
         };
         /** @description Push describes the settings and the progress of a push, in which the server delivers a consumer's records to a URL as webhooks. */
         Push: {
@@ -4719,7 +4776,7 @@ export interface components {
             parked: number;
             /**
              * Format: int64
-             * @description The number of records that are still stored.
+             * @description The number of records that are still stored. On a gateway, it counts offsets, including those of Kafka's transaction markers.
              * @example 3
              */
             records: number;
@@ -6046,7 +6103,27 @@ export interface operations {
                      *           "pid": 0
                      *         }
                      *       ],
-                     *       "nextPageToken": null
+                     *       "nextPageToken": null,
+                     *       "withFindings": [
+                     *         {
+                     *           "counters": {
+                     *             "accepted": 1,
+                     *             "duplicate": 1,
+                     *             "fenced": 0,
+                     *             "held": 0,
+                     *             "outOfOrder": 0,
+                     *             "reused": 0
+                     *           },
+                     *           "epoch": 0,
+                     *           "lastTimestamp": "2026-01-02T03:04:05.678Z",
+                     *           "name": "importer",
+                     *           "nextSeq": 0,
+                     *           "partition": 0,
+                     *           "partitions": 0,
+                     *           "pid": 0,
+                     *           "topic": "orders"
+                     *         }
+                     *       ]
                      *     }
                      */
                     "application/json": components["schemas"]["ProducerList"];
