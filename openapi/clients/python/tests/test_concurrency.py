@@ -5,6 +5,7 @@ import contextvars
 import json
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from unittest import mock
 
 import httpx
@@ -128,8 +129,8 @@ class PromptTest(Case):
 
     def setUp(self):
         super().setUp()
-        for module in ("_worker.serial", "_worker.pool"):
-            patch = mock.patch.multiple(f"oncelog.{module}", KEEP_TIME=50, BUSY_AFTER=50)
+        for limit in ("serial_fetch.KEEP_TIME", "serial_calls.BUSY_AFTER", "pool.KEEP_TIME", "pool.BUSY_AFTER"):
+            patch = mock.patch(f"oncelog._worker.{limit}", 50)
             patch.start()
             self.addCleanup(patch.stop)
 
@@ -156,7 +157,7 @@ class PromptTest(Case):
             self.assertEqual((len(claimed), self.positions(topic)), (3, [(3, None)] * 3))
 
     def test_idle_worker_holds_nothing(self):
-        for concurrency, module in (1, "_worker.serial"), (4, "_worker.pool"):
+        for concurrency, module in (1, "_worker.serial_fetch"), (4, "_worker.pool"):
             topic = self.topic(module, values=[0])
             with mock.patch(f"oncelog.{module}.KEEP_TIME", 0.2):
                 worker = self.background(topic, lambda _: None, concurrency=concurrency)
@@ -176,12 +177,12 @@ class PromptTest(Case):
 
         def handle(record, tx):
             if record.offset and record.offset not in begun:
-                begun.add(record.offset), self.wait_for(lambda: len(serial[0]._pages) == 2)
+                begun.add(record.offset), self.wait_for(lambda: len(queues[0].pages()) == 2)
             tx.send(out, record.value)
 
-        begun, serial, log, run = set(), [], self.intercepted(note), SerialDispatcher.run
+        begun, queues, log, run = set(), [], self.intercepted(note), SerialDispatcher.run
         with (
-            mock.patch.object(SerialDispatcher, "run", lambda loop: serial.append(loop) or run(loop)),
+            mock.patch.object(SerialDispatcher, "run", lambda loop: queues.append(loop._queue) or run(loop)),
             mock.patch("oncelog._worker.lease.MAX_PAGE_AGE", 50),
             ThreadPoolExecutor(1) as pool,
         ):
@@ -189,7 +190,7 @@ class PromptTest(Case):
             pool.submit(log.transform, topic, "c", handle, stop=self.stop)
             for n, value in enumerate(values := ["first", "together", "refused"], 1):
                 self.append_to_each(topic, value)
-                self.wait_for(lambda n=n: self.progress(topic) == [(n, "")] * 3 and len(serial[0]._kept) == 3)
+                self.wait_for(lambda n=n: self.progress(topic) == [(n, "")] * 3 and len(queues[0]._kept) == 3)
             self.stop.set()
         self.assertEqual(commits[-6:], [3, 3, 1, 2, 1, 1])
         self.assertEqual([[record.value for record in self.log.read(out, p)] for p in range(3)], [values] * 3)
@@ -298,10 +299,12 @@ class GatewayTest(Case):
     def test_commits_count_as_slow_only_for_serial_workers(self):
         topic = self.topic(values=[0])
         self.log.close_topic(topic)
+        gateway = replace(Limits.ask(self.log._server, self.log._server.deadline(), None), is_gateway=True)
+
         for n, (options, is_slow) in enumerate([({}, True), ({"workers": 2}, True), ({"concurrency": 4}, False)]):
             with (
                 self.subTest(options),
-                mock.patch.object(Limits, "is_gateway", True),
+                mock.patch.object(Limits, "ask", return_value=gateway),
                 mock.patch("oncelog._worker.claim.ClaimPolicy", wraps=ClaimPolicy) as policy,
             ):
                 self.log.work(topic, f"c{n}", lambda _: None, stop=self.stop, **options)

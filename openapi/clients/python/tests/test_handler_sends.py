@@ -136,7 +136,7 @@ class FailureTest(Case):
             elif record.value == 2:
                 released.set()
 
-        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+        with mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600):
             self.assertEqual(self.dead_letters(handle), [0])
         self.assertRaises(Error, writer.flush)
 
@@ -157,7 +157,7 @@ class LaterCallsTest(Case):
 
     def setUp(self):
         super().setUp()
-        patch = mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600)
+        patch = mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600)
         patch.start()
         self.addCleanup(patch.stop)
 
@@ -275,7 +275,7 @@ class WaitTest(Case):
             if record.value == 19:
                 released.set()
 
-        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+        with mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600):
             self.run_worker(topic, handle)
 
         self.assertEqual((self.values(self.out), self.progress(topic)), (list(range(20)), [(20, "")]))
@@ -325,7 +325,7 @@ class WaitTest(Case):
                 raise KeyboardInterrupt
             writer.send(self.out, record.value)
 
-        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600), mock.patch.object(job, "_STOP_TIME", 60):
+        with mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600), mock.patch.object(job, "_STOP_TIME", 60):
             self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
 
         self.assertEqual((self.values(self.out), self.progress(topic)), ([0, 1], [(2, "")]))
@@ -339,7 +339,7 @@ class WaitTest(Case):
             elif record.value == 2:
                 raise KeyboardInterrupt
 
-        with mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600):
+        with mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600):
             self.assertRaises(KeyboardInterrupt, self.run_worker, topic, handle)
 
         self.assertEqual(self.progress(topic), [(1, "")])
@@ -368,7 +368,7 @@ class WaitTest(Case):
         for kind, last_call_hangs in itertools.product([SERIAL, CONCURRENT, TRANSFORM], [False, True]):
             with (
                 self.subTest(kind=kind, last_call_hangs=last_call_hangs),
-                mock.patch("oncelog._worker.serial.MAX_ROUND_TIME", 600),
+                mock.patch("oncelog._worker.serial_calls.MAX_ROUND_TIME", 600),
                 mock.patch.object(job, "_STOP_TIME", 60),
             ):
                 topic = self.closed_topic()
