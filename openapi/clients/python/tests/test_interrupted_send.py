@@ -6,6 +6,7 @@ A trace function stands in for the handler. Like one, it runs in the interrupted
 import faulthandler
 import linecache
 import sys
+import threading
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -17,6 +18,7 @@ from types import FrameType
 from typing import Any
 from unittest import mock
 
+from intercepts import before
 from test_calls import Case
 
 import oncelog
@@ -205,6 +207,36 @@ class InterruptedSendTest(Case):
         with mock.patch("oncelog._producer.combiner._MIN_BUSY_QUEUES", 1):
             self.sender._producer._sender._combiner._route._is_reachable = True
             self.interrupt_each_step(lambda _: None)
+
+    def test_wait_for_a_result(self) -> None:
+        may_send = threading.Event()
+        log = self.client(self.server.url, intercept=before(lambda request: request.method == "GET" or may_send.wait()))
+
+        def release_and(handler: Callable[[Trial], None], trial: Trial) -> None:
+            may_send.set()
+            handler(trial)
+
+        for handler, _ in INTERRUPTIONS:
+            for step in count():
+                trial = Trial(log, self.orders, len(self.trials))
+                interrupter = Interrupter(step, "line", partial(release_and, handler, trial))
+                may_send.clear()
+                trial.send("before")
+                [future] = trial.sent.values()
+
+                # The record is held back until the handler runs. After the last step, only the timeout ends the wait.
+                with suppress(KeyboardInterrupt, TimeoutError), interrupter.tracing():
+                    future.result(0.01)
+
+                may_send.set()
+                self.assertIsInstance(future.result(600), Ack)
+                trial.flush()
+                self.trials[trial] = f"{handler.__name__} at {interrupter.where}"
+                if not interrupter.where:
+                    break
+            self.assertGreater(step, 20)
+
+        self.check_topic()
 
     def test_close_refuses_the_record_or_stores_it(self) -> None:
         for waiting in 0, 1:
