@@ -94,7 +94,7 @@ export class IdPool {
     if (!reserved) return undefined;
 
     const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
-    const request = { member: "baseOffset", deadline, upload: true, fence, body, retryAges: [new RetryAge()] };
+    const request = { expectsField: "baseOffset", deadline, upload: true, fence, body, retryAges: [new RetryAge()] };
     try {
       const ack = await this.#server.call<Schemas["AppendResponse"]>("POST", url, request);
       this.#noteSuccess(url);
@@ -195,7 +195,7 @@ export class IdPool {
   async #addId(): Promise<void> {
     // Longer retries would keep the program running after all of its calls have ended.
     const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
-    const request = { member: "pid", deadline, prefer: "random-id", optional: true };
+    const request = { expectsField: "pid", deadline, prefer: "random-id", optional: true };
     const first = await this.#server.attempt<Schemas["ProducerID"]>("POST", "/producers", request);
     if (this.#ids.size > 0 && isBriefThrottling(first)) {
       this.#growthPausedUntil = performance.now() + pauseAfterFailureMs;
