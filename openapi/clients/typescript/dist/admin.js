@@ -186,12 +186,9 @@ export class Admin {
             query.set("pageToken", page.nextPageToken);
         }
     }
-    /**
-     * Sends a request with retries. `member` names a JSON field that a valid response must have, or is null if the response is a 204.
-     * `waitMs` is how much longer than usual the server may take to respond.
-     */
-    #call(method, url, member, body, waitMs = 0) {
-        return this.#server.call(method, url, { member, deadline: this.#server.deadline(), body: body && stringifySettings(body), waitMs });
+    /** Sends a request with retries. `waitMs` is how much longer than usual the server may take to respond. */
+    #call(method, url, expectsField, body, waitMs = 0) {
+        return this.#server.call(method, url, { expectsField, deadline: this.#server.deadline(), body: body && stringifySettings(body), waitMs });
     }
     /**
      * Sends a DELETE. The error `notFoundCode` counts as a success if an earlier attempt, whose response was lost, may have caused

@@ -78,7 +78,7 @@ export class NameFence {
      */
     async #probeHeader(topic) {
         const url = path("topics", topic);
-        const plain = { member: "partitions", deadline: this.#server.deadline() };
+        const plain = { expectsField: "partitions", deadline: this.#server.deadline() };
         const withHeader = { ...plain, fence: { value: "0/0", onIgnored: () => { } } };
         for (let tries = 0; tries < 2; tries++) {
             const attempt = await this.#server.attempt("GET", url, withHeader);

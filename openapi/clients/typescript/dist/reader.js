@@ -1,7 +1,6 @@
 // Reads a partition or a whole topic, page by page.
 //
 // A "stream" is a topic under one of the server's stream prefixes. Its first append creates it, and it expires when it is idle.
-// In a request's options, `member` names a JSON field that a valid response must have.
 import { formatCursor, parseCursor } from "./cursor.js";
 import { hasAnyCode, hasCode } from "./errors.js";
 import { ReaderLifetime } from "./lifetime.js";
@@ -33,7 +32,7 @@ async function* fetchPages(server, describeSource, options, signal) {
     async function read(startParameter, waitMs) {
         // The server issues a cursor only at the end of a page. A first page of one record gives the reader a cursor at once.
         const limit = startParameter.startsWith("from=") ? 1 : 1000;
-        const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal, isLongPoll: waitMs > 0 };
+        const request = { expectsField: "records", deadline: follow ? Infinity : server.deadline(), signal, isLongPoll: waitMs > 0 };
         try {
             return await server.call("GET", `${source.url}${startParameter}&limit=${limit}&waitMs=${waitMs}${query}`, request);
         }
@@ -44,7 +43,7 @@ async function* fetchPages(server, describeSource, options, signal) {
         }
     }
     async function checkCursor(cursor) {
-        const request = { member: "records", deadline: follow ? Infinity : server.deadline(), signal };
+        const request = { expectsField: "records", deadline: follow ? Infinity : server.deadline(), signal };
         try {
             await server.call("GET", `${recordsPath(source.topic)}?cursor=${encodeURIComponent(cursor)}&limit=1`, request);
         }
@@ -87,7 +86,7 @@ async function awaitTopic(server, topic, signal) {
         const waitMs = Math.max(0, Math.round(Math.min(longPollMs, deadline - performance.now())));
         const url = `${recordsPath(topic)}?limit=1&waitMs=${waitMs}&untilClosed=true`;
         try {
-            await server.call("GET", url, { member: "records", deadline: Infinity, signal, isLongPoll: true });
+            await server.call("GET", url, { expectsField: "records", deadline: Infinity, signal, isLongPoll: true });
             return;
         }
         catch (error) {
@@ -98,7 +97,7 @@ async function awaitTopic(server, topic, signal) {
     }
 }
 async function checkPartitions(server, topic, signal) {
-    const request = { member: "partitions", deadline: server.deadline(), signal };
+    const request = { expectsField: "partitions", deadline: server.deadline(), signal };
     const { partitions } = await server.call("GET", path("topics", topic), request);
     if (partitions > 1) {
         throw new RangeError(`${topic} has ${partitions} partitions; say which one to read, 0 to ${partitions - 1}, or use readTopic`);

@@ -122,7 +122,7 @@ export class SharedAppends {
     async #post(appends) {
         const body = `{"appends":[${appends.map(encodeItem).join()}]}`;
         const prefer = appends.every(({ record }) => isRoutedByKey(record)) ? `partial-acks, ${routeByKey}` : "partial-acks";
-        const request = { member: "appends", deadline: 0, upload: true, isLimited: true, prefer, fence: appends[0]?.fence, body };
+        const request = { expectsField: "appends", deadline: 0, upload: true, isLimited: true, prefer, fence: appends[0]?.fence, body };
         const result = await this.#server.attempt("POST", "/appends", request);
         if ("error" in result) {
             // The server's refusal of some items, such as a reused key, is no reason to stop sharing.

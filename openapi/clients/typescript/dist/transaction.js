@@ -3,8 +3,6 @@
 // The server recognises their retries by idempotency keys. With `appendEach`, it takes the keys from the values. For the other
 // writes, the client makes up a random key if the program gives none. The exception is an `append` without a key to a gateway,
 // which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
-//
-// In a request's options, `member` names a JSON field that a valid response must have.
 import { eachAckOf } from "./each_ack.js";
 import { invalid, isRefusal, OncelogError, withOutcome } from "./errors.js";
 import { randomName, stringify } from "./json.js";
@@ -77,7 +75,7 @@ export class Writer {
             if (pooled)
                 return ackOf(pooled);
             const request = {
-                member: "baseOffset",
+                expectsField: "baseOffset",
                 deadline,
                 upload: true,
                 isLimited: true,
@@ -112,7 +110,7 @@ export class Writer {
         if (options.unchecked)
             query.set("unchecked", "true");
         const body = `[${[...values].map(stringify).join()}]`;
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
+        const request = { expectsField: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${path("topics", topic, "records")}?${query}`;
@@ -144,7 +142,7 @@ export class Writer {
         const body = `{"appends":[${batches.map(encodeBatch).join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(records[0].topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
+        const request = { expectsField: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
         try {
             return acksOf(batches, await this.#server.call("POST", "/transactions", request));
         }

@@ -81,7 +81,7 @@ class NameFence {
      */
     async #probeHeader(topic) {
         const url = (0, server_js_1.path)("topics", topic);
-        const plain = { member: "partitions", deadline: this.#server.deadline() };
+        const plain = { expectsField: "partitions", deadline: this.#server.deadline() };
         const withHeader = { ...plain, fence: { value: "0/0", onIgnored: () => { } } };
         for (let tries = 0; tries < 2; tries++) {
             const attempt = await this.#server.attempt("GET", url, withHeader);

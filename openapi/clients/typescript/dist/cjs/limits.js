@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.fetchLimits = fetchLimits;
 async function fetchLimits(server, deadline, signal) {
-    const response = await server.call("GET", "/limits", { member: "maxBodyBytes", deadline, signal });
+    const response = await server.call("GET", "/limits", { expectsField: "maxBodyBytes", deadline, signal });
     const isStream = (topic) => (response.streamPrefixes ?? []).some(({ prefix }) => topic.startsWith(prefix));
     const capabilities = new Set(response.capabilities);
     return {

@@ -32,8 +32,8 @@ export interface FenceHeader {
     onIgnored(): void;
 }
 export interface Request {
-    /** A member that a valid answer has; null if that is a 204. */
-    member: string | null;
+    /** A JSON field that a valid response has, or null if the response is a 204. */
+    expectsField: string | null;
     deadline: Deadline;
     body?: string | undefined;
     /** The body has records, so it may have to wait for room on the line. */

@@ -4,7 +4,6 @@ exports.Topics = exports.mayBlameCount = exports.deletedTopic = void 0;
 // Caches the metadata of the topics that a client writes to, such as their partition counts.
 //
 // A "gateway" is an oncelog server that stores its records in Kafka. A "single server" stores them on its own disk.
-// In a request's options, `member` names a JSON field that a valid response must have.
 const errors_js_1 = require("./errors.js");
 const limits_js_1 = require("./limits.js");
 const gather_js_1 = require("./producer/gather.js");
@@ -146,7 +145,7 @@ class Topics {
      */
     async #refresh(topic, entry) {
         entry.fetchedAt = performance.now();
-        const attempt = await this.#server.attempt("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline: 0 });
+        const attempt = await this.#server.attempt("GET", (0, server_js_1.path)("topics", topic), { expectsField: "partitions", deadline: 0 });
         if (!("answer" in attempt) || this.#cache.get(topic) !== entry || entry.isOutdated)
             return;
         const metadata = { ...entry.metadata, partitions: attempt.answer.partitions, inKafka: attempt.answer.isGateway === true };
@@ -164,7 +163,7 @@ class Topics {
     }
     async #fetch(topic, deadline, signal) {
         try {
-            const described = await this.#server.call("GET", (0, server_js_1.path)("topics", topic), { member: "partitions", deadline, signal });
+            const described = await this.#server.call("GET", (0, server_js_1.path)("topics", topic), { expectsField: "partitions", deadline, signal });
             return { metadata: { ...described, inKafka: described.isGateway === true }, isPredicted: false, topicId: described.id };
         }
         catch (error) {

@@ -8,8 +8,6 @@ exports.sendableKey = sendableKey;
 // The server recognises their retries by idempotency keys. With `appendEach`, it takes the keys from the values. For the other
 // writes, the client makes up a random key if the program gives none. The exception is an `append` without a key to a gateway,
 // which is a server that stores its records in Kafka: that uses a producer id from the `IdPool` if it can.
-//
-// In a request's options, `member` names a JSON field that a valid response must have.
 const each_ack_js_1 = require("./each_ack.js");
 const errors_js_1 = require("./errors.js");
 const json_js_1 = require("./json.js");
@@ -82,7 +80,7 @@ class Writer {
             if (pooled)
                 return (0, shared_appends_js_1.ackOf)(pooled);
             const request = {
-                member: "baseOffset",
+                expectsField: "baseOffset",
                 deadline,
                 upload: true,
                 isLimited: true,
@@ -117,7 +115,7 @@ class Writer {
         if (options.unchecked)
             query.set("unchecked", "true");
         const body = `[${[...values].map(json_js_1.stringify).join()}]`;
-        const request = { member: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
+        const request = { expectsField: "duplicates", deadline: this.#server.deadline(), upload: true, isLimited: true, prefer: keepKeysAsRecords, body };
         if (options.keyFrom !== undefined)
             query.set("keyFrom", options.keyFrom.replace(/^\//, "body:/"));
         const url = `${(0, server_js_1.path)("topics", topic, "records")}?${query}`;
@@ -149,7 +147,7 @@ class Writer {
         const body = `{"appends":[${batches.map(encodeBatch).join()}],"commits":${JSON.stringify(commits)}}`;
         // A consumer's commit is fenced by its lease instead, so the replicas of a transform may share a name.
         const fence = commits.length === 0 ? await this.#fence.claim(records[0].topic) : undefined;
-        const request = { member: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
+        const request = { expectsField: "appends", deadline, upload: true, isLimited: true, fence, body, idempotencyKey: key, signal };
         try {
             return acksOf(batches, await this.#server.call("POST", "/transactions", request));
         }

@@ -43,7 +43,7 @@ export class AppendsRoute {
         // An unanswered probe must not keep the program running after its last record.
         const abandoned = new AbortController();
         const timer = setInterval(() => this.#isIdle() && abandoned.abort(), idleCheckMs);
-        const request = { member: "appends", deadline: 0, prefer: "probe", body: '{"appends":[]}', signal: abandoned.signal };
+        const request = { expectsField: "appends", deadline: 0, prefer: "probe", body: '{"appends":[]}', signal: abandoned.signal };
         const result = await this.#server.attempt("POST", "/appends", request);
         clearInterval(timer);
         this.#isProbing = false;

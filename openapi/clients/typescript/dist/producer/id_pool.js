@@ -64,7 +64,7 @@ export class IdPool {
         if (!reserved)
             return undefined;
         const body = `{"pid":${reserved.id.pid},"epoch":${reserved.epoch},"baseSeq":0,"records":[${record}]}`;
-        const request = { member: "baseOffset", deadline, upload: true, fence, body, retryAges: [new RetryAge()] };
+        const request = { expectsField: "baseOffset", deadline, upload: true, fence, body, retryAges: [new RetryAge()] };
         try {
             const ack = await this.#server.call("POST", url, request);
             this.#noteSuccess(url);
@@ -168,7 +168,7 @@ export class IdPool {
     async #addId() {
         // Longer retries would keep the program running after all of its calls have ended.
         const deadline = Math.min(this.#server.deadline(), performance.now() + maxWaitMs);
-        const request = { member: "pid", deadline, prefer: "random-id", optional: true };
+        const request = { expectsField: "pid", deadline, prefer: "random-id", optional: true };
         const first = await this.#server.attempt("POST", "/producers", request);
         if (this.#ids.size > 0 && isBriefThrottling(first)) {
             this.#growthPausedUntil = performance.now() + pauseAfterFailureMs;

@@ -11,8 +11,7 @@
 //
 // If a batch is refused because the topic's partition count has changed, the sender gives all of its records back to the producer.
 //
-// `server.attempt` sends a request once, and `server.call` retries it until its deadline. In a request's options, `member` names a
-// JSON field that a valid response must have.
+// `server.attempt` sends a request once, and `server.call` retries it until its deadline.
 import { blamesContent, hasAnyCode, hasCode, isRefusal, isTooLargeAfterLoss, OncelogError, stopped } from "../errors.js";
 import { path, pause, retryDelayMs } from "../server.js";
 import { mayBlameCount } from "../topics.js";
@@ -130,7 +129,7 @@ export class PartitionSender {
         const retryAges = baseSeq === 0 ? [new RetryAge()] : [];
         const partitionCount = partitionCountOf(batch);
         const prefer = partitionCount === undefined ? undefined : `partition-count=${partitionCount}`;
-        const request = { member: "nextSeq", deadline: 0, upload: true, prefer, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
+        const request = { expectsField: "nextSeq", deadline: 0, upload: true, prefer, body, bookmark: records.at(-1)?.record.bookmark, retryAges };
         const numbered = { topic: this.topic, partition: this.partition, partitionCount, baseSeq, count: records.length, url: this.#url, request };
         const isPipelined = ahead.length > 0;
         const mayCombine = isNew && !isPipelined && this.#expectsSuccess;
@@ -292,7 +291,7 @@ export class PartitionSender {
         const url = path("topics", this.topic, "partitions", this.partition, "producers", pid);
         const endsBeforeOldest = (lastEpoch, lastSeq) => lastEpoch < epoch || (lastEpoch === epoch && lastSeq < this.#nextSeq);
         try {
-            const state = await server.call("GET", url, { member: "lastSeq", deadline: server.deadline() });
+            const state = await server.call("GET", url, { expectsField: "lastSeq", deadline: server.deadline() });
             return endsBeforeOldest(state.epoch, state.lastSeq);
         }
         catch (error) {

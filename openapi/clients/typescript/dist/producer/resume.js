@@ -168,7 +168,7 @@ export class RecordSkipper {
     }
     async #fetchBookmarks() {
         const url = path("producers", this.#name, "bookmarks");
-        const request = { member: "items", deadline: this.#server.deadline() };
+        const request = { expectsField: "items", deadline: this.#server.deadline() };
         return (await this.#server.call("GET", url, request)).items;
     }
     #partitionsOf(topic) {

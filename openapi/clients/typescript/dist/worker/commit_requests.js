@@ -4,8 +4,7 @@
 // its lease by the "generation", a number that the server has assigned. If a seek or a newer claim has ended that lease, the
 // server refuses the commit, and the lease is "fenced".
 //
-// A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number. The request option `member`
-// names a JSON field that a valid response must have.
+// A request is retried until its `deadline`: 0 allows one attempt, and Infinity any number.
 import { isRefusal, OncelogError } from "../errors.js";
 import { changedSince, formatRanges } from "./ranges.js";
 import { maxCommits } from "./transaction_size.js";
@@ -26,7 +25,7 @@ export class CommitRequests {
         await this.#timed(() => {
             const { partition, nextOffset, generation, done, within, after, offer } = this.#describe(commit);
             const body = JSON.stringify({ nextOffset, done, generation, within, after, offer });
-            const request = { member: "nextOffset", deadline, isCommit: true, body, signal };
+            const request = { expectsField: "nextOffset", deadline, isCommit: true, body, signal };
             return this.#job.server.call("PUT", `${this.#claims.url}/partitions/${partition}`, request);
         });
         this.#claims.noteRenewed(commit.lease);
@@ -108,7 +107,7 @@ export class CommitRequests {
         try {
             await this.#timed(() => {
                 const body = JSON.stringify({ commits: commits.map((commit) => this.#describe(commit)) });
-                return this.#job.server.call("POST", "/transactions", { member: "appends", deadline, isCommit: true, body, signal });
+                return this.#job.server.call("POST", "/transactions", { expectsField: "appends", deadline, isCommit: true, body, signal });
             });
         }
         catch (error) {

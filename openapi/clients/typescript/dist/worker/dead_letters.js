@@ -9,12 +9,12 @@ import { path } from "../server.js";
  */
 export async function checkDeadLetterTopic(server, topic, signal) {
     const warn = (cause) => console.warn(`this worker will stop at its first dead letter, because it cannot write to the topic ${topic}: ${cause}`);
-    const { closedAt } = await server.call("GET", path("topics", topic), { member: "partitions", deadline: Infinity, signal });
+    const { closedAt } = await server.call("GET", path("topics", topic), { expectsField: "partitions", deadline: Infinity, signal });
     if (closedAt)
         warn("the topic is closed");
     try {
         // Looking up an idempotency key needs the same rights as an append, and stores nothing.
-        await server.call("GET", path("topics", topic, "keys", "oncelog-probe"), { member: "partition", deadline: 0, signal });
+        await server.call("GET", path("topics", topic, "keys", "oncelog-probe"), { expectsField: "partition", deadline: 0, signal });
     }
     catch (error) {
         if (hasCode(error, "forbidden"))

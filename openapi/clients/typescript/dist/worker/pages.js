@@ -36,7 +36,7 @@ export async function readPage(job, lease, read) {
         query.set("values", claim.values);
     try {
         const url = `${recordsPath(topic, lease.partition)}?${query}`;
-        const request = { member: "records", deadline, signal, isLongPoll: waitMs > 0 };
+        const request = { expectsField: "records", deadline, signal, isLongPoll: waitMs > 0 };
         const list = await server.call("GET", url, request);
         const { records, nextOffset, highWatermark, cursor, closed = false } = list;
         if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {

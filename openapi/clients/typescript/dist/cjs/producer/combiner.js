@@ -10,8 +10,7 @@ exports.Combiner = void 0;
 // A request contains the batches that became ready in one iteration of the event loop, so no batch waits for another partition's
 // response.
 //
-// A batch's first attempt ends with an `Attempt`, which has either the response in `answer`, or an `error`. In a request's options,
-// `member` names a JSON field that a valid response must have.
+// A batch's first attempt ends with an `Attempt`, which has either the response in `answer`, or an `error`.
 const errors_js_1 = require("../errors.js");
 const server_js_1 = require("../server.js");
 const combiner_route_js_1 = require("./combiner_route.js");
@@ -83,7 +82,7 @@ class Combiner {
     }
     async #sendCombined(items, body) {
         const retryAges = items.flatMap(({ batch }) => batch.request.retryAges ?? []);
-        const request = { member: "appends", deadline: 0, upload: true, prefer: "partial-acks", body, retryAges };
+        const request = { expectsField: "appends", deadline: 0, upload: true, prefer: "partial-acks", body, retryAges };
         const result = await this.#server.attempt("POST", "/appends", request);
         const acks = "answer" in result ? result.answer.appends : undefined;
         if (acknowledgeAll(acks, items)) {

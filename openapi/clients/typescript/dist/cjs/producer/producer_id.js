@@ -79,7 +79,7 @@ class ProducerIds {
             return exports.initialPosition;
         let producer = await this.#startClaim().wait(deadline);
         if (this.positionsAreStale) {
-            producer = await this.#server.call("GET", (0, server_js_1.path)("producers", this.name), { member: "pid", deadline });
+            producer = await this.#server.call("GET", (0, server_js_1.path)("producers", this.name), { expectsField: "pid", deadline });
         }
         const state = producer.partitions?.find((p) => p.topic === topic && p.partition === partition);
         return state ? { nextSeq: state.nextSeq, lastOffset: state.lastOffset } : exports.initialPosition;
@@ -121,7 +121,7 @@ class ProducerIds {
             const [method, url] = this.name === undefined ? ["POST", "/producers"] : ["PUT", (0, server_js_1.path)("producers", this.name)];
             // The preference "random-id" asks for an id that is chosen at random. Otherwise a server that has restarted on an empty disk
             // could issue an id that a running program still uses.
-            const request = { member: "pid", prefer: "random-id" };
+            const request = { expectsField: "pid", prefer: "random-id" };
             this.#claim = new deadline_js_1.SharedRequest((deadline) => this.#server.call(method, url, { ...request, deadline }));
             this.#claim.result.then(({ pid, epoch }) => {
                 if (this.name !== undefined)

@@ -171,7 +171,7 @@ class RecordSkipper {
     }
     async #fetchBookmarks() {
         const url = (0, server_js_1.path)("producers", this.#name, "bookmarks");
-        const request = { member: "items", deadline: this.#server.deadline() };
+        const request = { expectsField: "items", deadline: this.#server.deadline() };
         return (await this.#server.call("GET", url, request)).items;
     }
     #partitionsOf(topic) {

@@ -4,8 +4,7 @@ exports.Claims = exports.PartitionLease = exports.lastRequestMs = exports.claimW
 // Claims partitions for a worker, tracks their leases, and releases them.
 //
 // The server identifies a lease by its "member", the name under which the worker has claimed it, and its "generation", a number
-// that the server assigns. In the options of `server.call` and `server.attempt`, `member` means something else: a JSON field that
-// a valid response must have.
+// that the server assigns.
 //
 // `chars` is the length of a response's text. The `ClaimPolicy` uses it to size later claims.
 const abort_js_1 = require("../runtime/abort.js");
@@ -190,7 +189,7 @@ class Claims {
         return positions.some(({ lag, holder }) => lag > 0 && holder === null);
     }
     async positions(deadline, signal) {
-        return (await this.#job.server.call("GET", this.url, { member: "partitions", deadline, signal })).partitions;
+        return (await this.#job.server.call("GET", this.url, { expectsField: "partitions", deadline, signal })).partitions;
     }
     async #sendClaim(member, release, { waitMs, ...limits }) {
         const { server, claim, program, stop, halt } = this.#job;
@@ -205,7 +204,7 @@ class Claims {
         const maxBytes = () => (this.keepsIdle ? undefined : this.policy.maxBytes(performance.now()));
         let chars = 0;
         const request = (waitMs) => ({
-            member: "claims",
+            expectsField: "claims",
             deadline: Infinity,
             signal: stop,
             isLongPoll: waitMs > 0,
@@ -274,7 +273,7 @@ class Claims {
     async #sendRelease(fields) {
         const { server, claim, halt } = this.#job;
         const body = JSON.stringify({ ...fields, maxPartitions: 0, from: this.#from, untilClosed: claim.untilClosed });
-        const request = { member: "claims", deadline: 0, body, signal: this.#closed.signal };
+        const request = { expectsField: "claims", deadline: 0, body, signal: this.#closed.signal };
         const attempt = await server.attempt("POST", `${this.url}/claim`, request);
         if ("answer" in attempt && attempt.answer.finished)
             halt(); // a waiting claim would learn that only seconds later

@@ -27,12 +27,12 @@ async function releaseEarlierLeases(job, member) {
     const url = (0, server_js_1.path)("topics", job.topic, "consumers", job.consumer);
     const request = { deadline: Infinity, signal: stop };
     // After an error, the first claim creates the consumer, or reports what is wrong.
-    const consumer = await server.call("GET", url, { ...request, member: "partitions" }).catch(() => { });
+    const consumer = await server.call("GET", url, { ...request, expectsField: "partitions" }).catch(() => { });
     const holders = new Set(consumer?.partitions.map(({ holder }) => holder ?? ""));
     const ownNames = [...holders].filter((holder) => holder.match(/^(.*)-\d+\.\d+$/)?.[1] === member);
     const release = (name) => {
         const body = JSON.stringify({ member: name, maxPartitions: 0, from: claim.from, untilClosed: claim.untilClosed });
-        return server.call("POST", `${url}/claim`, { ...request, member: "claims", body });
+        return server.call("POST", `${url}/claim`, { ...request, expectsField: "claims", body });
     };
     await Promise.allSettled(ownNames.map(release)); // if a release fails, its leases expire
 }

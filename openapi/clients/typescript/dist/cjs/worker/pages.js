@@ -43,7 +43,7 @@ async function readPage(job, lease, read) {
         query.set("values", claim.values);
     try {
         const url = `${(0, reader_js_1.recordsPath)(topic, lease.partition)}?${query}`;
-        const request = { member: "records", deadline, signal, isLongPoll: waitMs > 0 };
+        const request = { expectsField: "records", deadline, signal, isLongPoll: waitMs > 0 };
         const list = await server.call("GET", url, request);
         const { records, nextOffset, highWatermark, cursor, closed = false } = list;
         if (cursor && lease.cursor && nextOffset > lease.cursor.offset) {

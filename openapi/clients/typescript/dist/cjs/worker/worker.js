@@ -110,7 +110,7 @@ async function prepare(job, transforms) {
 async function warnOfIdleWorkers({ server, topic, stop, options: { workers = 1 } }, transforms) {
     if (workers <= 1)
         return;
-    const request = { member: "partitions", deadline: Infinity, signal: stop };
+    const request = { expectsField: "partitions", deadline: Infinity, signal: stop };
     const described = await server.call("GET", (0, server_js_1.path)("topics", topic), request).catch(() => { }); // the claim reports any error
     if (!described || workers <= described.partitions)
         return;
