@@ -74,9 +74,9 @@ func TestPageSaysWhatATokenCannotSee(t *testing.T) {
 	_, err = g.client.ClaimProducer(t.Context(), "importer")
 	must(t, err)
 	p.visit("#/producers/importer", "Producer importer – oncelog")
-	p.waitForMainText("belongs to somebody else. This needs a token with the admin scope.")
-	p.wantNoClaimOfNoData()
+	p.waitForMainText("has refused no batches from this producer") // whoever may see a producer may look it up by name
 
+	p.visit("#/consumers/orders/billing", "billing – oncelog")
 	p.clickButton("main", "Use another token")
 	p.waitForText("#sentence", "This server requires a token.")
 	for i, rights := range [][]string{{"--scope", "produce"}, {"--scope", "consume", "--topic-prefix", "orders"}} {
