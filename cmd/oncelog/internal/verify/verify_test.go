@@ -180,6 +180,38 @@ func TestDamagedBatchIsNamed(t *testing.T) {
 	}
 }
 
+// TestPageWithMoreBatchesThanHeaders checks that a page is read once and verified to its end, although its headers
+// take several requests.
+func TestPageWithMoreBatchesThanHeaders(t *testing.T) {
+	const (
+		partition = 2
+		batches   = 2*maxHeadersPerRequest + 500
+		changedAt = batches - 10
+	)
+	f := newFixture(t)
+	for sequence := range int64(batches) {
+		f.append(partition, 0, 0, sequence, 1)
+	}
+
+	reads := 0
+	r := f.verify(partition, producer.WithTransport(roundTripper(func(r *http.Request) (*http.Response, error) {
+		if strings.HasSuffix(r.URL.Path, "/records") {
+			reads++
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})))
+	if len(r.Problems) > 0 || r.Batches != batches || reads != 1 {
+		t.Errorf("after %d reads, got %+v; want one read, %d batches and no problems", reads, r, batches)
+	}
+
+	r = f.verify(partition, producer.WithTransport(&tamperingTransport{path: "/batches", with: func(body []byte) []byte {
+		return bytes.Replace(body, fmt.Appendf(nil, `"baseSeq":%d`, changedAt), []byte(`"baseSeq":9999`), 1)
+	}}))
+	if want := fmt.Sprintf("the batch at offset %d,", changedAt); !strings.Contains(strings.Join(r.Problems, "\n"), want) {
+		t.Errorf("got the problems %q, want %q", r.Problems, want)
+	}
+}
+
 type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
