@@ -138,6 +138,17 @@ func TestAppendsWithoutAnOrderIgnoreAGrowth(t *testing.T) {
 	}
 }
 
+// Without keyFrom, the record key of an event is its id, so the events have no order to keep.
+func TestWebhookWithoutAnOrderIgnoresAGrowth(t *testing.T) {
+	t.Parallel()
+	e := newGrowingEnv(t)
+	e.putTokenSource(`"idempotencyKeyFrom":"each:/id"`)
+
+	r := e.unchecked().doJSON("POST", "/hooks/t", `[{"id":"a"},{"id":"b"}]`, hookToken).wantStatus(200)
+
+	expectEqual(t, int64(2), decodeBody[openapi.AppendRecordResponse](r).Count)
+}
+
 func TestTopicReadKeepsEachKeyInOrderAcrossGrowths(t *testing.T) {
 	t.Parallel()
 	const orders = 40
