@@ -228,6 +228,45 @@ func TestWorkersOfConsumeShareAPipe(t *testing.T) {
 	})
 }
 
+func TestCommandsThatShareAPipeDoNotMixLargeRecords(t *testing.T) {
+	t.Parallel()
+	const recordsPerTopic, recordBytes = 20, 20_000
+	g := newServerProcess(t)
+	reader, writer := openPipe(t)
+	defer reader.Close()
+
+	recordOf := func(topic string) string { return strings.Repeat(topic, recordBytes) + "\n" }
+	for _, topic := range []string{"a", "b"} {
+		g.createTopic(topic, 1, openapi.TopicConfig{})
+		g.mustRunWithInput(strings.Repeat(recordOf(topic), recordsPerTopic), "produce", topic)
+
+		consume := exec.Command("oncelog", "consume", topic, "--consumer", "c")
+		consume.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
+		consume.Stdout = writer
+		must(t, consume.Start())
+		t.Cleanup(func() {
+			_ = consume.Process.Kill() // it has usually exited with its reader
+			_ = consume.Wait()
+		})
+
+		eventually(t, func() error {
+			c, err := g.client.Consumer(t.Context(), topic, "c")
+			return errorUnless(err == nil && c.Held == 1, "Consumer = %+v, %v; want its partition held", c, err)
+		})
+	}
+	must(t, writer.Close())
+
+	// This reader is slow, so both commands have a record to print all the time.
+	lines := bufio.NewReader(iotest.OneByteReader(reader))
+	for n := range 2 * recordsPerTopic {
+		line, err := lines.ReadString('\n')
+		must(t, err)
+		if line != recordOf("a") && line != recordOf("b") {
+			t.Fatalf("line %d is no whole record: it has %d bytes, %d from topic a", n+1, len(line), strings.Count(line, "a"))
+		}
+	}
+}
+
 func TestCtrlCLosesNothingBetweenConsumeAndProduce(t *testing.T) {
 	t.Parallel()
 	const total = 20_000
