@@ -1,18 +1,16 @@
 package produce
 
 import (
-	"errors"
 	"io"
 	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/host"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
 )
 
 // This file ends an input that cannot be read again, after Ctrl-C or SIGTERM. The source of a pipeline may count a line
 // as delivered once it has been read, as "oncelog consume --consumer" does, so every such line must still be stored.
-
-var errInterrupted = errors.New("interrupted before the end of the input")
 
 const (
 	// drainTime is how long after an interrupt a new read of a pipe may begin. Ctrl-C goes to all processes of a
@@ -24,7 +22,7 @@ const (
 	maxInterruptDelay = 50 * time.Millisecond
 )
 
-// A pipeReader reads a pipe, a socket or a terminal. After an interrupt, its input ends with errInterrupted instead of
+// A pipeReader reads a pipe, a socket or a terminal. After an interrupt, it ends with [input.ErrInterrupted] instead of
 // io.EOF, so that the parser returns the complete lines that it has, but not one that was cut off.
 type pipeReader struct {
 	in        io.Reader
@@ -60,13 +58,13 @@ func (r *pipeReader) interrupt() {
 func (r *pipeReader) Read(b []byte) (int, error) {
 	select {
 	case <-r.drainEnded:
-		return 0, errInterrupted
+		return 0, input.ErrInterrupted
 	default:
 	}
 
 	data, err := r.readUntilDrainEnds(min(len(b), len(r.buffer)))
 	if err == io.EOF && r.isInterruptedAtEOF() { //nolint:errorlint // readers return io.EOF unwrapped
-		err = errInterrupted
+		err = input.ErrInterrupted
 	}
 	return copy(b, data), err
 }
@@ -91,7 +89,7 @@ func (r *pipeReader) readUntilDrainEnds(maxBytes int) ([]byte, error) {
 	case err := <-finished:
 		return r.buffer[:n], err
 	case <-time.After(lastReadTime):
-		return nil, errInterrupted
+		return nil, input.ErrInterrupted
 	}
 }
 

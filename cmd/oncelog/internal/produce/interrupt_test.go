@@ -34,8 +34,8 @@ func readInterruptedPipe(
 		return nil
 	}}
 	err := c.startInputReader(in, defaultLimit, 0).forwardRecordsToSink(ctx, &cli.Stdio{In: in, Err: io.Discard}, sink)
-	if !errors.Is(err, errInterrupted) {
-		t.Errorf("got %v, want %v", err, errInterrupted)
+	if !errors.Is(err, input.ErrInterrupted) {
+		t.Errorf("got %v, want %v", err, input.ErrInterrupted)
 	}
 	return values, time.Since(interruptedAt)
 }
@@ -67,6 +67,21 @@ func TestInterruptedPipeIsReadToItsEndForAtMostASecond(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// Without --name, the input may not come again, so its rows are stored as those of a file with one column.
+func TestInterruptedImportThatCanResumeStoresNoPossibleTitle(t *testing.T) {
+	for name, want := range map[string][]string{"nightly": nil, "": {`{"Report":"March"}`}} {
+		synctest.Test(t, func(t *testing.T) {
+			values, _ := readInterruptedPipe(t, &Cmd{Input: "csv", Name: name}, 0, func(source *io.PipeWriter) {
+				_, _ = io.WriteString(source, "Report\nMarch\n\n")
+			})
+
+			if !slices.Equal(values, want) {
+				t.Errorf("with the name %q, got %q, want %q", name, values, want)
+			}
+		})
 	}
 }
 
