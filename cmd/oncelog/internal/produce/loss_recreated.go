@@ -2,6 +2,7 @@ package produce
 
 import (
 	"context"
+	"errors"
 	"maps"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
@@ -54,4 +55,19 @@ func (d *lossDetector) findsRecordsMissing(ctx context.Context, name string) boo
 func (d *lossDetector) findsOtherRecord(ctx context.Context, topic string, partition int, acked ackedRecord) bool {
 	stored, err := transfer.RecordAt(ctx, d.client, topic, partition, acked.offset)
 	return err == nil && stored != nil && summarizeRecord(stored.Key, stored.Value).hash != acked.hash
+}
+
+var errTopicRecreated = errors.New("the topic was deleted and created again during the import")
+
+// checkSameTopic is for an import with idempotency keys, which has no sequence numbers that would show a loss. It fails
+// if the topic is known to be another one than at the start. As above, a failed lookup shows nothing.
+func checkSameTopic(ctx context.Context, client *producer.Client, atStart *openapi.Topic) error {
+	if atStart.ID == "" {
+		return nil // the first append has created the topic
+	}
+
+	if now, err := client.Topic(ctx, atStart.Name); err == nil && now.ID != atStart.ID {
+		return errTopicRecreated
+	}
+	return nil
 }

@@ -2,9 +2,12 @@ package produce
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"testing"
 	"time"
 
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/producer"
 	"github.com/oncelog/oncelog/server/servertest"
@@ -111,5 +114,37 @@ func TestProduceSucceedsIfItsTopicChangesWithoutALoss(t *testing.T) {
 
 	if err := r.sender.finish(); err != nil || r.sender.stored.Load() != 2 {
 		t.Errorf("got %v with %d records stored, want success with 2", err, r.sender.stored.Load())
+	}
+}
+
+func TestImportWithIdempotencyKeysFailsIfItsTopicIsRecreated(t *testing.T) {
+	for isRecreated, want := range map[bool]error{false: nil, true: errTopicRecreated} {
+		r := startImport(t)
+		r.must(r.sender.finish()) // only its server and its topic are needed
+
+		c := Cmd{Topic: "t", IdempotencyKeyFrom: []string{"each:/id"}, KeyFrom: "body:/id", GiveUpAfter: time.Minute}
+		in, source := io.Pipe()
+		ended := make(chan error, 1)
+		go func() {
+			defer in.Close()
+			ended <- c.Run(t.Context(), cli.NewStdio(in, t.Output(), t.Output()), r.client)
+		}()
+
+		_, err := fmt.Fprintln(source, `{"id":1}`)
+		r.must(err)
+		stored, err := r.client.TopicRecords(t.Context(), "t", producer.Read{Wait: 25 * time.Second})
+		if err != nil || len(stored.Records) != 1 {
+			t.Fatalf("got %d records (%v), want the first line", len(stored.Records), err)
+		}
+
+		if isRecreated {
+			r.recreateTopic(2)
+		}
+		_, err = fmt.Fprintln(source, `{"id":2}`)
+		r.must(errors.Join(err, source.Close()))
+
+		if err := <-ended; !errors.Is(err, want) {
+			t.Errorf("recreated %t: got %v, want %v", isRecreated, err, want)
+		}
 	}
 }
