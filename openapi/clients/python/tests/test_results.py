@@ -51,6 +51,7 @@ class ResultTest(Case):
         """The callback of an earlier record in its batch delays the moment at which it is done."""
         may_return = threading.Event()
         self.addCleanup(may_return.set)
+        self.sender._topics.get(self.name)  # a `send` that waits for the lookup would let its record leave alone
         with self.sender._producer._lock:
             earlier, sent = self.sender.send(self.name, 1), self.sender.send(self.name, 2)
         earlier.add_done_callback(lambda _: may_return.wait())
