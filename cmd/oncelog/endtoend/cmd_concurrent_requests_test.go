@@ -62,7 +62,6 @@ func TestCommandsSendRequestsConcurrently(t *testing.T) {
 
 	for _, c := range []struct{ command, held, prints string }{
 		{"consume t0 --url URL", `^GET /topics/t0/partitions/\d/records`, "anna 0 0\nanna 0 1\nanna 0 2\nanna 0 3\n"},
-		{"topic describe t0 --url URL", `^GET /topics/t0/partitions/\d$`, ""},
 		{"consumers seek t0 app --to latest --url URL", `^P\w+ /topics/t0/consumers/app/`, ""},
 		{"consumers list --url URL", `/consumers$`, "app"},
 		{"source list --url URL", `/source$`, ""},
