@@ -22,7 +22,7 @@ var (
 // An event is a record of a web shop.
 type event struct {
 	id, customer, email string
-	body                []byte // JSON of 250 to 900 bytes
+	body                []byte // JSON of a few hundred bytes
 }
 
 // newEvent returns the same event whenever it gets the same number.
