@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -212,6 +214,29 @@ func TestFindingsNameThePartitionsThatWait(t *testing.T) {
 			t.Errorf("got the finding %+v, want one for partition 0 that ends with %q", finding, want)
 		}
 	}, withStuckAfter)
+}
+
+func TestFindingOfABlockedPushNamesThePartitionsThatWait(t *testing.T) {
+	t.Parallel()
+	target := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	t.Cleanup(target.Close)
+	e := newBoltEnv(t, withWebhooks, func(o *server.Options) { o.StuckAfter = time.Second })
+	e.createTopic("t")
+	e.doJSON("POST", "/topics/t/records", `1`).wantStatus(200)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":2}`).wantStatus(200)
+	e.doJSON("POST", "/topics/t/records?partition=1", `2`).wantStatus(200)
+
+	e.doJSON("PUT", "/topics/t/consumers/shop/push", fmt.Sprintf(`{"url":%q}`, target.URL)).wantStatus(201)
+
+	namesTheWait := func(f openapi.Finding) bool {
+		const want = "the added partition 1 waits until partition 0 reaches offset 1."
+		return f.Code == "push-blocked" && strings.HasSuffix(f.Sentence, want)
+	}
+	e.waitFor("a finding names the wait", func() bool {
+		return slices.ContainsFunc(decodeBody[openapi.FindingList](e.get("/findings")).Findings, namesTheWait)
+	})
 }
 
 // A seek gives a partition a new generation, as a claim does. The wait that follows is no time that a worker has spent on

@@ -134,7 +134,7 @@ func (s *consumerStatus) newConsumerBehindFinding(c *store.Consumer, sc *scan) o
 	case sc.now.Sub(quiet) >= min(maxCommitGap, sc.stuckAfter):
 		f.Advice = fmt.Sprintf("Its workers have committed nothing since %s. "+
 			"Check that they still run, and look at their log.", codec.FormatTime(quiet))
-	case slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool { return !p.WaitsFor.IsZero() }):
+	case hasGrowthWait(c):
 		f.Advice = "Records wait longer than --stuck-after. More workers help only once the added partitions have " +
 			"stopped waiting. If the workers' log shows no failures, raise their concurrency, so that they " +
 			"handle several keys at once."

@@ -13,17 +13,19 @@ import (
 // maxNamedWaitingPartitions limits the list in a sentence, because a partition can have been split into a thousand.
 const maxNamedWaitingPartitions = 5
 
-// explainGrowthWaits adds to each of a consumer's findings which added partitions wait for an older one. A finding
-// about one partition names only those that wait for it.
-func explainGrowthWaits(c *store.Consumer, findings []openapi.Finding) {
-	for i := range findings {
-		f := &findings[i]
-		first := slices.IndexFunc(c.Partitions, func(p store.ConsumerPosition) bool {
-			return !p.WaitsFor.IsZero() && (f.Partition == nil || *f.Partition == p.WaitsFor.Parent)
-		})
-		if first >= 0 {
-			f.Sentence += " " + describeGrowthWait(c, c.Partitions[first].WaitsFor)
-		}
+// hasGrowthWait reports whether one of a consumer's added partitions waits for an older one.
+func hasGrowthWait(c *store.Consumer) bool {
+	return slices.ContainsFunc(c.Partitions, func(p store.ConsumerPosition) bool { return !p.WaitsFor.IsZero() })
+}
+
+// explainGrowthWait adds to a consumer's finding which added partitions wait for an older one. A finding about one
+// partition names only those that wait for it.
+func explainGrowthWait(c *store.Consumer, f *openapi.Finding) {
+	first := slices.IndexFunc(c.Partitions, func(p store.ConsumerPosition) bool {
+		return !p.WaitsFor.IsZero() && (f.Partition == nil || *f.Partition == p.WaitsFor.Parent)
+	})
+	if first >= 0 {
+		f.Sentence += " " + describeGrowthWait(c, c.Partitions[first].WaitsFor)
 	}
 }
 

@@ -92,6 +92,8 @@ type consumerScanResult struct {
 	delivery openapi.Delivery
 	findings []openapi.Finding
 	metrics  []consumerMetrics // only if scrapes are served from scans
+	// waitingPushes holds the pushes of which an added partition waits for an older one.
+	waitingPushes map[consumerName]store.Consumer
 }
 
 // New returns a Watcher. It does not scan until [Watcher.Begin] is called.
@@ -175,6 +177,12 @@ func (w *Watcher) Report(others []openapi.Finding) status.Report {
 
 	last := w.result.Load()
 	if last != nil {
+		for i := range delayed {
+			if push, waits := last.waitingPushes[consumerName{delayed[i].Topic, delayed[i].Consumer}]; waits {
+				explainGrowthWait(&push, &delayed[i])
+			}
+		}
+
 		for _, f := range last.findings {
 			if !blocked[consumerName{f.Topic, f.Consumer}] {
 				delayed = append(delayed, f)
