@@ -154,7 +154,7 @@ func (d *batchDecoder) buildJSONRecord(r *Stored) (_ *openapi.StoredRecord, part
 	}
 
 	switch r.ValueFormat {
-	case FormatJSON:
+	case FormatJSON, FormatCheckedJSON:
 		j.Value = r.Value
 	case FormatText:
 		fields.value, j.ValueText = string(r.Value), &fields.value

@@ -230,7 +230,7 @@ func (p *producerListQuery) servePage(
 
 	var troubled map[int64]*troubledProducer
 	if p.withFindings {
-		troubled = findTroubledProducers(st, p.topic, now)
+		troubled = findTroubledProducers(st, p.topic, now) //nolint:contextcheck // its lookups have a short timeout
 	}
 
 	ctx := store.Peek(r.Context())

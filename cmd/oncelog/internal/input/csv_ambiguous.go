@@ -68,9 +68,11 @@ func (c *csvReader) checkStrayQuote(fields []string) error {
 
 // checkRowNumbers stops at the first row if its number is to become part of a digest.
 func (c *csvReader) checkRowNumbers() error {
-	if _, err := strconv.Atoi(c.firstLabel); err != nil || !slices.Contains(c.opts.KeyPartsAt, Digest) {
+	_, err := strconv.Atoi(c.firstLabel)
+	if isRowNumber := err == nil; !isRowNumber || !slices.Contains(c.opts.KeyPartsAt, Digest) {
 		return nil
 	}
+
 	return c.stopUnlessTrusted(fmt.Sprintf("line %d has a row number in a first column without a name, so each:digest "+
 		"stores a row again if its number changes; for a new topic, export the file with index=False in pandas or "+
 		"row.names=FALSE in R, which changes every digest", c.firstRowLine), "the topic already has such rows")
