@@ -108,7 +108,7 @@ func (p *Push) explainFailingRecords() Verdict {
 		}
 	}
 
-	const holdsUp = "The push keeps trying, and only later records with the same key wait."
+	const holdsUp = "The push keeps trying, and within a partition, only later records with the same key wait."
 	if p.LastAccepted.IsZero() {
 		return Verdict{
 			Reason: r.describeFailures(),
