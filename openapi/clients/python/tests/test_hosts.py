@@ -158,6 +158,36 @@ class ChildrenTest(Program):
         self.run_program(topic := self.topic(), HEAD, code)
         self.assertEqual(self.values(topic), [1])
 
+    def test_send_waits_if_the_handler_is_being_removed(self) -> None:
+        """The main thread has found that no record is pending, and another thread sends one before the removal."""
+        code = """
+            import oncelog._producer.flush
+            from oncelog._runtime.sigterm import SigtermHandler
+            oncelog._producer.flush.GRACE = 600
+
+            def child():
+                log = Client(url, **DISTANT)
+                thread = threading.Thread(target=log.send, args=(topic, 2))
+                remove = SigtermHandler._remove
+
+                def send_and_remove(handler):
+                    thread.start()
+                    thread.join(0.05)
+                    remove(handler)
+
+                SigtermHandler._remove = send_and_remove
+                log.send(topic, 1).result()
+                thread.join()
+                os.kill(os.getpid(), signal.SIGTERM)
+
+            process = multiprocessing.get_context("fork").Process(target=child)
+            process.start(), process.join()
+            assert process.exitcode == -signal.SIGTERM, process.exitcode
+        """
+        self.run_program(topic := self.topic(), HEAD, code)
+
+        self.assertEqual(self.values(topic), [1, 2])
+
     def test_send_that_has_waited_in_vain_says_so(self):
         code = """
             import oncelog._producer.flush
