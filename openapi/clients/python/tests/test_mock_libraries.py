@@ -33,6 +33,17 @@ with Mocketizer():
     log.delete_topic(topic)
 """
 
+MOCKED_CONNECTION = """
+from unittest import mock
+from urllib3 import HTTPResponse
+from urllib3.connection import HTTPConnection
+
+getresponse, connect = mock.Mock(return_value=HTTPResponse(status=204)), mock.Mock()
+with mock.patch.multiple(HTTPConnection, request=mock.Mock(), getresponse=getresponse, connect=connect):
+    Client(url, give_up_after=0).delete_topic(topic)
+connect.assert_not_called()
+"""
+
 SUBINTERPRETER = """
 from concurrent.futures import InterpreterPoolExecutor
 
@@ -71,6 +82,9 @@ class MocksTest(ProgramCase):
         self.run_program(topic, MOCKET)
 
         self.assertEqual(self.values(topic), ["kept"])
+
+    def test_mocked_request_opens_no_connection(self) -> None:
+        self.run_program(self.topic(), MOCKED_CONNECTION)
 
 
 class SubinterpreterTest(ProgramCase):
