@@ -2,8 +2,6 @@
 //
 // A claim ends all leases of its name, so two processes that claimed under the same names would keep fencing each other. Each job
 // therefore numbers its workers from a random start, as in "MEMBER-48213". members.ts adds the rest of a name.
-//
-// In a request's options, `member` means something else: a JSON field that a valid response must have.
 import { randomName } from "../json.js";
 import { path, type Schemas } from "../server.js";
 import type { Job } from "./job.js";
