@@ -63,6 +63,7 @@ cached() {
   dir=$cache/$name-$(sha256sum "$file" | cut -c 1-16)
   mkdir -p "$cache"
   (
+    set -e # $(cached …) does not inherit it
     # Two lanes of .ci/run can need the same folder, and one would delete what the other is installing.
     ! command -v flock >/dev/null || flock 9
     if [[ ! -e $dir/.complete ]]; then
@@ -72,6 +73,7 @@ cached() {
       touch "$dir/.complete"
     fi
   ) 9>"$dir.lock"
+  [[ -e $dir/.complete ]] || return 1
   printf '%s\n' "$dir"
 }
 
