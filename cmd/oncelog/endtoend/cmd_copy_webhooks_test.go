@@ -56,6 +56,10 @@ func TestCopyNamesWhatItLeavesBehind(t *testing.T) {
 
 	from.oncelog("consumers", "seek", "hooks", "behind", "--to", "earliest")
 	from.oncelog("consumers", "seek", "hooks", "finished", "--to", "latest")
+	for _, consumer := range []string{"behind", "finished"} { // the claim makes the admin their owner
+		_, err := from.client.Claim(t.Context(), "hooks", consumer, openapi.ClaimRequest{Member: "m", MaxPartitions: new(0)})
+		must(t, err)
+	}
 	from.oncelog("topic", "create", "other", "--label", "two\nlines")
 
 	for _, args := range []string{"produce other", "produce other --name nightly"} {
