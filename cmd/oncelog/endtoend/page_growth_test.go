@@ -18,5 +18,5 @@ func TestPageSaysWhichPartitionWaits(t *testing.T) {
 	p.waitForText(`[data-consumer="stock"]`, wait)
 
 	g.oncelog("consumers", "seek", "orders", "stock", "--partition", "0", "--to", "2")
-	p.waitUntil(`!document.querySelector("main").textContent.includes("waits until")`)
+	p.waitUntil(`!document.querySelector("main").textContent.includes("waits until partition")`)
 }
