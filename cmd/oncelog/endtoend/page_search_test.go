@@ -25,6 +25,7 @@ func (p *page) download(format string) string {
 
 // The export links must also work on a server that requires tokens.
 func TestPageSearchesAndExports(t *testing.T) {
+	skipPageTestOnKafka(t, "looks up no idempotency keys")
 	testrun.Long(t)
 	testenv.FindChromium(t)
 	t.Parallel()
