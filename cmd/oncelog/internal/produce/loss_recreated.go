@@ -3,6 +3,8 @@ package produce
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"maps"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/paging"
@@ -60,13 +62,19 @@ func (d *lossDetector) findsOtherRecord(ctx context.Context, topic string, parti
 var errTopicRecreated = errors.New("the topic was deleted and created again during the import")
 
 // checkSameTopic is for an import with idempotency keys, which has no sequence numbers that would show a loss. It fails
-// if the topic is known to be another one than at the start. As above, a failed lookup shows nothing.
-func checkSameTopic(ctx context.Context, client *producer.Client, atStart *openapi.Topic) error {
+// if the topic is known to be another one than at the start. A failed lookup shows no loss, so it is only a warning.
+func checkSameTopic(ctx context.Context, warnings io.Writer, client *producer.Client, atStart *openapi.Topic) error {
 	if atStart.ID == "" {
 		return nil // the first append has created the topic
 	}
 
-	if now, err := client.Topic(ctx, atStart.Name); err == nil && now.ID != atStart.ID {
+	now, err := client.Topic(ctx, atStart.Name)
+	if err != nil {
+		fmt.Fprintln(warnings, "oncelog: warning: could not check whether the topic was replaced during the import:", err)
+		return nil
+	}
+
+	if now.ID != atStart.ID {
 		return errTopicRecreated
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
@@ -146,5 +147,24 @@ func TestImportWithIdempotencyKeysFailsIfItsTopicIsRecreated(t *testing.T) {
 		if err := <-ended; !errors.Is(err, want) {
 			t.Errorf("recreated %t: got %v, want %v", isRecreated, err, want)
 		}
+	}
+}
+
+func TestImportWarnsIfItCannotCheckItsTopic(t *testing.T) {
+	r := startImport(t)
+	r.must(r.sender.finish()) // only its server and its topic are needed
+	topic, err := r.client.Topic(t.Context(), "t")
+	r.must(err)
+
+	var warnings strings.Builder
+	if err := checkSameTopic(t.Context(), &warnings, r.client, &topic); err != nil || warnings.Len() > 0 {
+		t.Fatalf("got %v and %q for the same topic, want neither an error nor a warning", err, &warnings)
+	}
+
+	r.must(r.client.DeleteTopic(t.Context(), "t"))
+	err = checkSameTopic(t.Context(), &warnings, r.client, &topic)
+
+	if err != nil || !strings.Contains(warnings.String(), "could not check") {
+		t.Errorf("got %v and %q after a failed lookup, want only a warning", err, &warnings)
 	}
 }
