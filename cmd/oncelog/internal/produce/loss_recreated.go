@@ -62,7 +62,8 @@ func (d *lossDetector) findsOtherRecord(ctx context.Context, topic string, parti
 var errTopicRecreated = errors.New("the topic was deleted and created again during the import")
 
 // checkSameTopic is for an import with idempotency keys, which has no sequence numbers that would show a loss. It fails
-// if the topic is known to be another one than at the start. A failed lookup shows no loss, so it is only a warning.
+// if the topic's id has changed since the start. If the lookup fails, it only warns, because all records were
+// acknowledged.
 func checkSameTopic(ctx context.Context, warnings io.Writer, client *producer.Client, atStart *openapi.Topic) error {
 	if atStart.ID == "" {
 		return nil // the first append has created the topic
