@@ -2,6 +2,7 @@ package producer
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -15,6 +16,9 @@ import (
 // A recordOrigin is what moving a record needs to know besides its contents. It takes one word, because every buffered
 // record has one.
 type recordOrigin int64
+
+// noOrigin is later than the origin of any record.
+const noOrigin recordOrigin = math.MaxInt64
 
 // newRecordOrigin takes the record's position among the sends to its topic, and whether it names its partition.
 func newRecordOrigin(position int64, isPinned bool) recordOrigin {
@@ -45,12 +49,19 @@ func (s *partitionSender) handBack(b *pendingBatch) {
 	defer s.mu.Unlock()
 
 	b.isMisrouted, b.wasHandedBack, b.notBefore = false, true, time.Time{}
-	isOlder := func(queued *pendingBatch) bool { return queued.origins[0] < b.origins[0] }
+	s.insertInOrder(b)
+}
+
+// insertInOrder queues consecutive batches behind the older ones, and ahead of the others. The caller must hold s.mu.
+func (s *partitionSender) insertInOrder(batches ...*pendingBatch) {
+	isOlder := func(queued *pendingBatch) bool {
+		return queued.compareOnly || queued.origins[0] < batches[0].origins[0]
+	}
 	at := 0
 	for at < len(s.queue) && isOlder(s.queue[at]) {
 		at++
 	}
-	s.queue = slices.Insert(s.queue, at, b)
+	s.queue = slices.Insert(s.queue, at, batches...)
 }
 
 // isRoutedWithout reports whether a queued batch has records that were not routed with the given partition count, and
@@ -119,13 +130,18 @@ func (r *rerouter) moveQueuedRecords(t *topicMetadata) {
 	r.mu.Unlock()
 
 	senders := r.p.sendersForTopic(r.topic)
-	if !slices.ContainsFunc(senders, func(s *partitionSender) bool { return s.hasBatchRoutedWithout(partitionCount) }) {
+	oldest := noOrigin
+	for _, sender := range senders {
+		oldest = min(oldest, sender.oldestRecordRoutedWithout(partitionCount))
+	}
+	if oldest == noOrigin {
 		return
 	}
 
-	// The records that stay are taken too, so that each partition keeps the order of the sends.
+	// The later records that stay are taken too, so that each partition keeps the order of the sends. The earlier ones
+	// are left alone, because a stalled partition can have very many.
 	batches := map[int][]*pendingBatch{}
-	for _, m := range takeRecords(senders) {
+	for _, m := range takeRecords(senders, oldest) {
 		to, err := r.routeAgain(&m, t, partitionCount)
 		if err != nil {
 			m.fail(err)
@@ -135,20 +151,30 @@ func (r *rerouter) moveQueuedRecords(t *topicMetadata) {
 	}
 
 	for partition, list := range batches {
-		r.p.queueAhead(topicPartition{r.topic, partition}, list)
+		r.p.queueMoved(topicPartition{r.topic, partition}, list)
 	}
 }
 
-func (s *partitionSender) hasBatchRoutedWithout(partitionCount int) bool {
+// oldestRecordRoutedWithout returns where the first queued batch begins that must be routed again, or noOrigin.
+func (s *partitionSender) oldestRecordRoutedWithout(partitionCount int) recordOrigin {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.queue, func(b *pendingBatch) bool { return b.isRoutedWithout(partitionCount) })
+
+	for _, b := range s.queue {
+		if b.isRoutedWithout(partitionCount) {
+			return b.origins[0]
+		}
+	}
+	return noOrigin
 }
 
-// takeRecords empties the senders' queues, and returns their records in the order of the sends.
-func takeRecords(senders []*partitionSender) (all []movedRecord) {
+// takeRecords removes the queued batches that reach the given record or a later one. It returns their records in the
+// order of the sends.
+func takeRecords(senders []*partitionSender, from recordOrigin) (all []movedRecord) {
+	isRecent := func(b *pendingBatch) bool { return !b.compareOnly && b.origins[len(b.origins)-1] >= from }
 	for _, sender := range senders {
-		for _, b := range sender.takeBatches(matchAnyBatch) {
+		sender.flush() // a new record must not join a batch that stays ahead of the moved ones
+		for _, b := range sender.takeBatches(isRecent) {
 			for i, record := range decodeOwnBatch(b) {
 				all = append(all, movedRecord{b, i, record})
 			}
@@ -207,8 +233,8 @@ func (r *rerouter) addToBatches(list []*pendingBatch, m *movedRecord, to route) 
 	return list
 }
 
-// queueAhead puts batches at the front of a partition's queue. Unlike Send, it also works while Close flushes.
-func (p *Producer) queueAhead(at topicPartition, batches []*pendingBatch) {
+// queueMoved puts batches of moved records into a partition's queue. Unlike Send, it also works while Close flushes.
+func (p *Producer) queueMoved(at topicPartition, batches []*pendingBatch) {
 	p.mu.Lock()
 	s := p.senders[at]
 	if s == nil {
@@ -224,7 +250,7 @@ func (p *Producer) queueAhead(at topicPartition, batches []*pendingBatch) {
 			s.rerouter.admit(b.partitionCount)
 		}
 	}
-	s.queue = append(batches, s.queue...)
+	s.insertInOrder(batches...)
 	s.mu.Unlock()
 
 	if p.ctx.Err() != nil {

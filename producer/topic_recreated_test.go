@@ -61,11 +61,12 @@ type gatewayImitator struct {
 
 func (g *gatewayImitator) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := g.RoundTripper.RoundTrip(r)
-	if err != nil || parseRequest(r).Op != "topic" {
+	if err != nil || parseRequest(r).Op != "topic" && r.URL.Path != "/limits" {
 		return res, err
 	}
 
 	body, err := io.ReadAll(res.Body)
+	body = bytes.Replace(body, []byte(`"maxBodyBytes"`), []byte(`"isGateway":true,"maxBodyBytes"`), 1)
 	body = regexp.MustCompile(`,"createdAt":"[^"]*"`).ReplaceAll(body, []byte(`,"isGateway":true`))
 	if count := g.staleCount.Load(); count > 0 {
 		body = regexp.MustCompile(`"partitions":\d+`).ReplaceAll(body, strconv.AppendInt([]byte(`"partitions":`), count, 10))
