@@ -41,6 +41,9 @@ func newCountValidity(from time.Time, maxAge time.Duration) *countValidity {
 	return v
 }
 
+// needsRenewal reports whether it is time for the next lookup. A nil v stands for a count that does not expire.
+func (v *countValidity) needsRenewal() bool { return v != nil && (v.isDue.Load() || v.isExpired.Load()) }
+
 // startCountValidity takes note of a successful lookup that began at askedAt. The caller must hold p.mu.
 func (p *Producer) startCountValidity(t *topicMetadata, askedAt time.Time) {
 	isGateway := t.isOnKafka || t.missing && p.autoCreate.isGateway
@@ -67,22 +70,18 @@ func (p *Producer) renewCountIfDue(topic string) <-chan struct{} {
 	defer p.mu.Unlock()
 
 	t := p.topics[topic]
-	if t == nil || t.validity == nil {
-		return nil
-	}
-	v := t.validity
-	isExpired := v.isExpired.Load()
-	if !isExpired && !v.isDue.Load() {
+	if t == nil || !t.validity.needsRenewal() {
 		return nil
 	}
 	if _, isPinned := p.pinnedPartitions[topic]; isPinned || p.ctx.Err() != nil {
 		return nil
 	}
 
+	v := t.validity
 	if v.renewal == nil {
 		v.renewal = p.startCountRenewal(strings.Clone(topic), t)
 	}
-	if !isExpired {
+	if !v.isExpired.Load() {
 		return nil
 	}
 
