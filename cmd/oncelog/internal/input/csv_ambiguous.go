@@ -34,7 +34,7 @@ func (c *csvReader) stopUnlessTrusted(problem, harmlessIf string) error {
 }
 
 // checkSimilarHeader stops at the header of a joined file whose names differ a little, because its columns may too.
-func (c *csvReader) checkSimilarHeader(fields []string) error {
+func (c *csvReader) checkSimilarHeader(fields [][]byte) error {
 	switch line := c.lines.firstLine; {
 	case !c.ownNames.areMostlyIn(fields):
 		return nil
@@ -49,8 +49,10 @@ func (c *csvReader) checkSimilarHeader(fields []string) error {
 
 // checkStrayQuote stops at a field that seems to consist of several rows. Many programs quote nothing between tabs, so
 // a value may begin with a quote that only a later row happens to close.
-func (c *csvReader) checkStrayQuote(fields []string) error {
-	spansRows := func(field string) bool { return strings.Contains(field, "\t") && strings.Contains(field, "\n") }
+func (c *csvReader) checkStrayQuote[F csvField](fields []F) error {
+	spansRows := func(field F) bool {
+		return strings.Contains(string(field), "\t") && strings.Contains(string(field), "\n")
+	}
 	if c.dialect.separators != "\t" || c.lines.firstLine == c.lines.linesRead || !slices.ContainsFunc(fields, spansRows) {
 		return nil
 	}

@@ -2,10 +2,8 @@ package input
 
 import (
 	"bytes"
-	"errors"
 	"regexp"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -33,55 +31,20 @@ func (d csvDialect) separator() rune {
 
 func (d csvDialect) isSeparator(r rune) bool { return strings.ContainsRune(d.separators, r) }
 
-var (
-	errInvalidCSV = errors.New("is not valid CSV")
-
-	errTextAfterQuote = errors.New("a field that begins with a quote must end with one, " +
-		"and each quote within it must be doubled")
-	errSpaceBeforeQuote = errors.New("a field has a space before its first quote; remove the space, " +
-		"or put the whole field in quotes and double those within it")
-)
-
-// followQuotes reports whether a line ends within a quoted field, given whether it begins within one. A quote opens a
-// field only as its first character, and is otherwise text, as in 27" screen.
-func (d csvDialect) followQuotes(line []byte, isQuoted bool) (_ bool, err error) {
-	for i := 0; err == nil; i++ {
-		n := bytes.IndexByte(line[i:], '"')
-		if n < 0 {
-			break
-		}
-
-		switch i += n; {
-		case !isQuoted:
-			isQuoted, err = d.beginsFieldAfter(line[:i])
-		case bytes.HasPrefix(line[i:], []byte(`""`)):
-			i++
-		case d.endsFieldBefore(line[i+1:]):
-			isQuoted = false
-		default:
-			err = errTextAfterQuote
-		}
-	}
-	return isQuoted, err
-}
-
-// beginsFieldAfter reports whether a quote that follows the given start of a line opens a field.
-func (d csvDialect) beginsFieldAfter(before []byte) (bool, error) {
-	trimmed := bytes.TrimRightFunc(before, func(r rune) bool { return unicode.IsSpace(r) && !d.isSeparator(r) })
-	if last, _ := utf8.DecodeLastRune(trimmed); len(trimmed) > 0 && !d.isSeparator(last) {
-		return false, nil
+// cut slices text around its first separator.
+func (d csvDialect) cut(text []byte) (before, after []byte, found bool) {
+	var at int
+	size := 1
+	if len(d.separators) == 1 {
+		at = bytes.IndexByte(text, d.separators[0])
+	} else if at = bytes.IndexAny(text, d.separators); at >= 0 {
+		_, size = utf8.DecodeRune(text[at:])
 	}
 
-	if len(trimmed) < len(before) && !d.trimsSpace {
-		return false, errSpaceBeforeQuote // the quote may be meant either way
+	if at < 0 {
+		return text, nil, false
 	}
-	return true, nil
-}
-
-// endsFieldBefore reports whether the given rest of a line may follow the quote that closes a field.
-func (d csvDialect) endsFieldBefore(rest []byte) bool {
-	next, _ := utf8.DecodeRune(rest)
-	return len(rest) == 0 || string(rest) == "\r" || d.isSeparator(next)
+	return text[:at], text[at+size:], true
 }
 
 // separatorPattern returns a regular expression that matches any one of the separators.

@@ -2,10 +2,11 @@ package input
 
 import (
 	"bufio"
-	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/klauspost/compress/gzip"
 )
 
 const gzipMagic = "\x1f\x8b"

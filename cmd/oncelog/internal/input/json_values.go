@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/oncelog/oncelog/store/quickjson"
 	"github.com/oncelog/oncelog/store/textfile"
 )
 
@@ -21,29 +22,37 @@ type jsonValueReader struct {
 	maxBytes int  // maximum size of one JSON value, including its indentation
 	grows    bool // the input may still be growing, so a value that EOF cuts off is rejected as incomplete
 
+	shape     quickjson.Shape
+	buffer    []byte   // reused for each value
 	at        Position // position of the most recently read value
 	lineFeeds int      // number of line feeds read so far
 	arrayLine int      // line on which the current top-level array began, or 0 outside an array
 }
 
 // next returns the next JSON value, or io.EOF. A value that spans several lines is compacted, so that the
-// stored bytes do not depend on how the file is indented.
+// stored bytes do not depend on how the file is indented. The value is valid until the next call.
 func (v *jsonValueReader) next() ([]byte, error) {
 	if err := v.skipToNextValue(); err != nil {
 		return nil, err
 	}
 
-	text, err := v.readRawValue()
+	text, err := v.readRawValue(v.buffer[:0])
+	v.buffer = text
 	if err != nil && !errors.Is(err, errValueTooLong) {
 		return nil, err
 	}
 
-	switch fault := SyntaxFault(text); {
+	var fault error
+	if _, isStrict := v.shape.Check(text); !isStrict {
+		fault = SyntaxFault(text)
+	}
+
+	switch {
 	case err != nil && (fault == nil || errors.Is(fault, io.ErrUnexpectedEOF)):
 		return nil, fmt.Errorf("%v has more than %d bytes%s", v.at, v.maxBytes, raiseLimitHint)
 	case fault != nil:
 		return nil, fmt.Errorf("%v is not valid JSON: %w", v.at, fault)
-	case bytes.ContainsAny(text, "\r\n"):
+	case bytes.IndexByte(text, '\n') >= 0 || bytes.IndexByte(text, '\r') >= 0:
 		var compacted bytes.Buffer
 		err = json.Compact(&compacted, text)
 		text = compacted.Bytes()
@@ -112,50 +121,76 @@ func (v *jsonValueReader) skipSpace() (byte, error) {
 
 var errValueTooLong = errors.New("the value is too long")
 
-// readRawValue reads the bytes of one JSON value without validating them. It does not block for more input
-// after the closing bracket or quote. If the value exceeds v.maxBytes, it returns the bytes read so far with
+// readRawValue appends the bytes of one JSON value to the empty text, without validating them. It does not block for more
+// input after the closing bracket or quote. If the value exceeds v.maxBytes, it returns the bytes read so far with
 // errValueTooLong.
-func (v *jsonValueReader) readRawValue() (text []byte, err error) {
-	depth, quoted, escaped := 0, false, false
+func (v *jsonValueReader) readRawValue(text []byte) ([]byte, error) {
+	scanner := valueScanner{isInArray: v.arrayLine > 0}
 	for len(text) <= v.maxBytes {
-		c, err := v.readByte()
-		switch {
+		switch _, err := v.in.Peek(1); {
 		case errors.Is(err, io.EOF) && v.grows:
 			return nil, fmt.Errorf("%v may not be complete yet; it is stored when it is", v.at)
 		case errors.Is(err, io.EOF):
 			return text, nil
 		case err != nil:
-			return nil, err
-		case depth == 0 && !quoted && isSpace(c):
-			return text, nil
-		case depth == 0 && !quoted && len(text) > 0 && v.arrayLine > 0 && (c == ',' || c == ']'):
-			return text, v.in.UnreadByte()
+			return nil, v.newReadError(err)
 		}
 
-		text = append(text, c)
-		switch {
-		case quoted && c == '\n':
-			// A JSON string cannot contain a line feed, so a closing quote is missing. Brackets can no longer
-			// be matched, so stop here and let the parser report the error.
+		// Neither Peek nor Discard can fail, because these bytes are buffered.
+		arrived, _ := v.in.Peek(min(v.in.Buffered(), v.maxBytes+1-len(text)))
+		size, isComplete := scanner.scan(arrived)
+		text = append(text, arrived[:size]...)
+		v.lineFeeds += bytes.Count(arrived[:size], []byte("\n"))
+		_, _ = v.in.Discard(size)
+
+		if isComplete {
 			return text, nil
-		case escaped:
-			escaped = false
-		case quoted && c == '\\':
-			escaped = true
-		case c == '"':
-			if quoted = !quoted; !quoted && depth == 0 {
-				return text, nil
-			}
-		case quoted:
-		case c == '{' || c == '[':
-			depth++
-		case c == '}' || c == ']':
-			if depth--; depth <= 0 {
-				return text, nil
-			}
 		}
 	}
 	return text, errValueTooLong
+}
+
+// A valueScanner finds the end of a JSON value that arrives in parts.
+type valueScanner struct {
+	isInArray bool // the value is an element of a top-level array
+
+	depth                         int
+	hasBegun, isQuoted, isEscaped bool
+}
+
+// scan returns how many bytes of the next part belong to the value, and whether it ends there.
+func (s *valueScanner) scan(part []byte) (size int, isComplete bool) {
+	for i, c := range part {
+		switch {
+		case s.isQuoted && c == '\n':
+			// A JSON string cannot contain a line feed, so a closing quote is missing. Brackets can no longer
+			// be matched, so stop here and let the parser report the error.
+			return i + 1, true
+		case s.isEscaped:
+			s.isEscaped = false
+		case c == '"':
+			if s.isQuoted = !s.isQuoted; !s.isQuoted && s.depth == 0 {
+				return i + 1, true
+			}
+		case s.isQuoted:
+			s.isEscaped = c == '\\'
+		case s.depth == 0 && (isSpace(c) || s.isInArray && (s.hasBegun || i > 0) && (c == ',' || c == ']')):
+			return i, true
+		case c == '{' || c == '[':
+			s.depth++
+		case c == '}' || c == ']':
+			if s.depth--; s.depth <= 0 {
+				return i + 1, true
+			}
+		}
+	}
+
+	s.hasBegun = true
+	return len(part), false
+}
+
+func (v *jsonValueReader) newReadError(err error) error {
+	return fmt.Errorf("line %d of the input cannot be read: %w", v.lineFeeds+1, err)
 }
 
 // readByte reads a byte, and counts lines.
@@ -163,7 +198,7 @@ func (v *jsonValueReader) readByte() (byte, error) {
 	c, err := v.in.ReadByte()
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
-		return 0, fmt.Errorf("line %d of the input cannot be read: %w", v.lineFeeds+1, err)
+		return 0, v.newReadError(err)
 	case c == '\n':
 		v.lineFeeds++
 	}

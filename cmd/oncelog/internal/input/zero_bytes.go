@@ -31,27 +31,23 @@ func hasZero(text []byte) bool { return bytes.IndexByte(text, 0) >= 0 }
 
 func withoutZeros(text []byte) []byte { return bytes.ReplaceAll(text, []byte{0}, nil) }
 
-// isUTF16 reports whether a line is in UTF-16, of either byte order.
-func isUTF16(line []byte) bool {
-	hasMark := bytes.HasPrefix(line, []byte("\xff\xfe")) || bytes.HasPrefix(line, []byte("\xfe\xff"))
-	if hasMark || !hasZero(line) {
+// isUTF16 reports whether a line is in UTF-16, of either byte order. hasZeros is the result of [hasZero].
+func isUTF16(line []byte, hasZeros bool) bool {
+	hasMark := hasPrefix(line, "\xff\xfe") || hasPrefix(line, "\xfe\xff")
+	if hasMark || !hasZeros {
 		return hasMark
 	}
 	return utf16Line.Match(line) || utf16Word.Match(line) && !plainStart.Match(line)
 }
 
-// handleZeroRun returns a line as it is to be stored. A run of zeros stays, so that the line equals the one that an
-// earlier run may have stored, unless the line cannot be stored with it.
+// handleZeroRun returns a line with a run of zeros as it is to be stored. The run stays, so that the line equals the one
+// that an earlier run may have stored, unless the line cannot be stored with it.
 func (rd *Reader) handleZeroRun(line []byte) []byte {
-	rd.hasZeroRun = hasZero(line) && bytes.Contains(line, zeroRun)
-	if !rd.hasZeroRun {
-		return line
-	}
-
 	rd.checker.warnOfZeroRun(rd.at)
 	if rd.canStoreWithZeros(line) {
 		return line
 	}
+
 	rd.hasZeroRun = false
 	return withoutZeros(line)
 }
@@ -91,7 +87,7 @@ func isBinaryFile(head []byte) bool {
 
 	for i, line := range bytes.Split(head, []byte("\n")) {
 		if hasZero(line) && !textWithZeroRuns.Match(line) {
-			return i == 0 || !isUTF16(line)
+			return i == 0 || !isUTF16(line, true)
 		}
 	}
 	return false

@@ -1,0 +1,74 @@
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
+	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
+)
+
+// This file protects an import that has neither a name nor idempotency keys. If it stops at a line, the user corrects
+// that line and runs it again, which stores all earlier lines a second time.
+
+// checkRegularFile reads the rest of std.In without sending anything, if that is a regular file. It leaves the file's
+// offset where it is. It prints the reader's warnings, and changes options so that the import does not repeat them.
+func checkRegularFile(ctx context.Context, std *cli.Stdio, options *input.Options) error {
+	size := inputSize(std.In)
+	file, isFile := std.In.(*os.File)
+	if !isFile || size == 0 {
+		return nil
+	}
+
+	offset, err := file.Seek(0, io.SeekCurrent)
+	if err != nil {
+		options.Warn("the file cannot be checked before it is sent: " + err.Error())
+		return nil
+	}
+
+	// Both passes give the same warnings in the same order, so a count is enough to tell those of appended lines.
+	warn, printed := options.Warn, 0
+	checking := *options
+	checking.Warn = func(text string) {
+		printed++
+		warn(text)
+	}
+	options.Warn = func(text string) {
+		if printed--; printed < 0 {
+			warn(text)
+		}
+	}
+
+	f := &feed{
+		in:          io.NewSectionReader(file, offset, math.MaxInt64),
+		interrupted: ctx.Done(),
+		to:          recordSink{onRecord: func(*input.Record) error { return nil }},
+		bar:         cli.NewByteProgressBar(std, "checking", size-offset),
+		total:       size - offset,
+	}
+	defer f.bar.Finish()
+	return f.run(checking)
+}
+
+// warnOfSecondRun tells what an import that has failed with err has left in the topic, if anything.
+func (s *recordSender) warnOfSecondRun(w io.Writer, err error) {
+	stored, unknown := s.stored.Load(), s.unknown.Load()
+	if stored+unknown == 0 {
+		return
+	}
+
+	count, pronoun := cli.Pluralize(stored+unknown, "record is", "records are"), "them"
+	if stored+unknown == 1 {
+		pronoun = "it"
+	}
+	if unknown > 0 || errors.Is(err, errRecordsLost) {
+		count = "up to " + count
+	}
+
+	fmt.Fprintf(w, "oncelog: warning: %s stored, and the same input would store %s again, even if you add --name now; "+
+		"for future imports of files that stay unchanged or only grow, --name makes a second run safe\n", count, pronoun)
+}
