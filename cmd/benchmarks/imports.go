@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -44,7 +45,12 @@ var importLoads = []importLoad{
 	{"lines", "orders.json", nil, "orders.json", nil},
 	{"key-from", "orders.json", []string{"--key-from=body:/customer"}, "keyed.tsv", []string{"-K", "\t"}},
 	{"csv", "orders.csv", []string{"--input=csv"}, "rows.csv", nil},
-	{"name", "orders.json", []string{"--name"}, "", nil}, // the topic's name follows
+
+	// The topic's name follows --name. That flag sends records without a key to partition 0, so kcat does too.
+	{"name-lines", "orders.json", []string{"--name"}, "orders.json", []string{"-p", "0"}},
+	{"name-key-from", "orders.json", []string{"--key-from=body:/customer", "--name"}, "keyed.tsv", []string{"-K", "\t"}},
+	{"name-csv", "orders.csv", []string{"--input=csv", "--name"}, "rows.csv", []string{"-p", "0"}},
+
 	{"idempotency-keys", "orders.json", []string{"--idempotency-key-from=each:/id", "--key-from=body:/customer"}, "", nil},
 }
 
@@ -146,7 +152,7 @@ func importWithOncelog(ctx context.Context, target benchmarkTarget, load importL
 	}
 
 	args := append([]string{"produce", topic, "--url", target.address}, load.flags...)
-	if load.name == "name" {
+	if slices.Contains(load.flags, "--name") {
 		args = append(args, topic)
 	}
 	took, err := timeCommand(ctx, load.file, target.program, args...)
