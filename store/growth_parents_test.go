@@ -1,0 +1,34 @@
+package store_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/oncelog/oncelog/store"
+)
+
+func TestEveryPossibleParentComesInAnEarlierRound(t *testing.T) {
+	t.Parallel()
+	// Kafka's own tools can give a topic more partitions than oncelog allows.
+	partitions := make([]int, 2*store.MaxPartitions+1)
+	for i := range partitions {
+		partitions[i] = i
+	}
+
+	rounds := store.GroupParentsFirst(partitions, func(p int) int { return p })
+	if !slices.Equal(slices.Concat(rounds...), partitions) {
+		t.Fatal("the rounds do not have each partition once, in ascending order")
+	}
+
+	var roundOf []int
+	for round, group := range rounds {
+		roundOf = append(roundOf, slices.Repeat([]int{round}, len(group))...)
+	}
+	for _, child := range partitions {
+		for had := 1; had <= child; had++ {
+			if parent := child % had; roundOf[parent] >= roundOf[child] {
+				t.Fatalf("partition %d does not come before %d, whose parent it is after a growth from %d", parent, child, had)
+			}
+		}
+	}
+}
