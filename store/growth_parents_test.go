@@ -32,3 +32,15 @@ func TestEveryPossibleParentComesInAnEarlierRound(t *testing.T) {
 		}
 	}
 }
+
+func TestAwaitedOffsetsAreTheHighestThatAnyPartitionWaitsFor(t *testing.T) {
+	t.Parallel()
+	c := store.Consumer{Partitions: make([]store.ConsumerPosition, 6)}
+	c.Partitions[2].WaitsFor = store.GrowthWait{Parent: 0, Before: 9}
+	c.Partitions[3].WaitsFor = store.GrowthWait{Parent: 1, Before: 4}
+	c.Partitions[4].WaitsFor = store.GrowthWait{Parent: 0, Before: 7}
+
+	if got, want := c.AwaitedOffsets(), []int64{9, 4, 0, 0, 0, 0}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -68,15 +68,28 @@ func (w *Window) GiveUp(offset int64) {
 	w.Finish(offset, false)
 }
 
-// ShouldGiveUpEarly reports whether a record that has just failed should be dead-lettered without retries.
-// That keeps one failing record key from blocking all other keys for hours. It applies if all of these hold:
-//   - The in-flight window is full.
+// isKeyAtFault reports whether a record's failures are due to its key. That is so if both of these hold:
 //   - A record with the same key has been dead-lettered, and none has succeeded since.
 //   - An attempt that began after the key started failing has succeeded, which rules out a general outage.
-func (w *Window) ShouldGiveUpEarly(offset int64) bool {
+func (w *Window) isKeyAtFault(offset int64) bool {
 	r := w.runs[offset]
 	keyIsFailing := r != nil && r.key != nil && r.key.failingSinceAttempt > 0
-	return keyIsFailing && w.newestAcceptedAttempt > r.key.failingSinceAttempt && w.Room() == 0
+	return keyIsFailing && w.newestAcceptedAttempt > r.key.failingSinceAttempt
+}
+
+// ShouldGiveUpEarly reports whether a record that has just failed should be dead-lettered without retries. That keeps
+// one failing record key from blocking other keys for hours.
+//
+// It applies if the record's key is at fault, and other keys wait for the record. They do if the window is full, or if
+// the record is before awaitedOffset, which the partition must reach before added partitions can start. The server
+// reports that offset, which is 0 if no partition waits. Look it up only if [Window.DependsOnAwaitedOffset].
+func (w *Window) ShouldGiveUpEarly(offset, awaitedOffset int64) bool {
+	return w.isKeyAtFault(offset) && (w.Room() == 0 || offset < awaitedOffset)
+}
+
+// DependsOnAwaitedOffset reports whether the awaited offset decides the result of [Window.ShouldGiveUpEarly].
+func (w *Window) DependsOnAwaitedOffset(offset int64) bool {
+	return w.isKeyAtFault(offset) && w.Room() > 0
 }
 
 // Key summarises the unfinished records that have one record key.

@@ -10,9 +10,9 @@ import (
 // time.
 const inOrderPermits = 8
 
-// seekCheckTimeout limits how long new settings wait for the consumer's positions. The lookup covers all partitions,
-// so an unavailable one would otherwise hold up the others.
-const seekCheckTimeout = 2 * time.Second
+// positionsTimeout limits how long delivery waits for the consumer's positions. The lookup covers all partitions, so an
+// unavailable one would otherwise hold up the others.
+const positionsTimeout = 2 * time.Second
 
 // pushConfig is an immutable version of a worker's settings. Each call to [Worker.Set] replaces it.
 type pushConfig struct {
@@ -38,12 +38,18 @@ func newPushConfig(o *Options, t *Target) *pushConfig {
 	}
 
 	cfg.ctx, cfg.cancel = context.WithCancel(context.Background())
-	cfg.positions = shareLookup(func() ([]Position, error) {
-		ctx, cancel := context.WithTimeout(cfg.ctx, seekCheckTimeout)
-		defer cancel()
-		return o.Log.Positions(ctx)
-	})
+	cfg.positions = newPositionsLookup(cfg.ctx, o.Log)
 	return cfg
+}
+
+// newPositionsLookup returns a function that asks for the consumer's positions when it is first called, and gives all
+// callers that result.
+func newPositionsLookup(ctx context.Context, log Log) func() ([]Position, error) {
+	return shareLookup(func() ([]Position, error) {
+		limited, cancel := context.WithTimeout(ctx, positionsTimeout)
+		defer cancel()
+		return log.Positions(limited)
+	})
 }
 
 // shareLookup returns a function that runs lookUp once, and gives all callers its result. Unlike with

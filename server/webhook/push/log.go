@@ -84,6 +84,8 @@ type Position struct {
 	Done offsets.Set
 	// Generation is the fencing token of the partition's newest lease, or 0 if unknown.
 	Generation int64
+	// AwaitedOffset is the offset for which added partitions wait, or 0; see [store.Consumer.AwaitedOffsets].
+	AwaitedOffset int64
 }
 
 // DeadLetter is a copy of an undeliverable record, to be appended to a dead-letter topic.

@@ -34,19 +34,21 @@ type pendingDeadLetter struct {
 }
 
 // isLastAttempt reports whether to stop retrying a record after the failed attempt a. With giveUpEarly, retries
-// can stop before maxAttempts. The caller sets it when one failing key has so many waiting records that they
-// block the other keys (see [window.Window.ShouldGiveUpEarly]).
+// can stop before maxAttempts. The caller sets it when the records of one failing key block other keys (see
+// [window.Window.ShouldGiveUpEarly]).
 func (f *failingRecord) isLastAttempt(a *Attempt, maxAttempts int, giveUpEarly bool) bool {
 	return a.Counts() && int(f.counted) >= maxAttempts || giveUpEarly && !a.isRetryLaterStatus()
 }
 
+// canGiveUp reports whether a record that keeps failing is ever dead-lettered or skipped.
+func (t *Target) canGiveUp() bool { return t.Skip || t.DeadLetterTopic != "" }
+
 // decideToStopRetrying reports whether a record that has just failed should be dead-lettered or skipped instead
 // of retried. A target that closes connections without responding may simply be down, so at most one record is
 // given up for that reason until it responds again. The caller must hold Worker.mu.
-func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt) bool {
-	giveUpEarly := !pp.inOrder && pp.window.ShouldGiveUpEarly(f.offset)
-	canGiveUp := t.Skip || t.DeadLetterTopic != ""
-	if !f.isLastAttempt(a, t.MaxAttempts, giveUpEarly) || !canGiveUp {
+func (pp *partitionPusher) decideToStopRetrying(t *Target, f *failingRecord, a *Attempt, awaitedOffset int64) bool {
+	giveUpEarly := !pp.inOrder && pp.window.ShouldGiveUpEarly(f.offset, awaitedOffset)
+	if !f.isLastAttempt(a, t.MaxAttempts, giveUpEarly) || !t.canGiveUp() {
 		return false
 	}
 

@@ -163,7 +163,8 @@ func (pp *partitionPusher) attemptDelivery(t sendTask) (sent bool) {
 	w := pp.w
 	a := w.opts.Client.post(w.requestCtx, t.config.target, &w.opts.Name, r, w.opts.webhookID(r))
 	a.requestNumber = request
-	if deadLetterQueued := pp.handleDeliveryResult(t, r, &a, release); !deadLetterQueued {
+	awaitedOffset := pp.lookUpAwaitedOffset(t.config, &a)
+	if deadLetterQueued := pp.handleDeliveryResult(t, r, &a, awaitedOffset, release); !deadLetterQueued {
 		release()
 		w.reportAttempt(&a)
 	}
@@ -245,7 +246,7 @@ func (pp *partitionPusher) admitRequestOrPostpone(t sendTask) (requestNumber int
 // must then release the record and report the attempt, unless a dead letter was queued, in which case
 // flushDeadLetters does both later.
 func (pp *partitionPusher) handleDeliveryResult(
-	t sendTask, r *Record, a *Attempt, release func(),
+	t sendTask, r *Record, a *Attempt, awaitedOffset int64, release func(),
 ) (deadLetterQueued bool) {
 	w, target := pp.w, t.config.target
 	w.mu.Lock()
@@ -270,7 +271,7 @@ func (pp *partitionPusher) handleDeliveryResult(
 
 	_, logSkips := w.opts.Log.(recordSkipper)
 	switch {
-	case !pp.decideToStopRetrying(target, f, a):
+	case !pp.decideToStopRetrying(target, f, a, awaitedOffset):
 		pp.scheduleRetry(t.offset, a.RetryAt)
 	case target.Skip && !(logSkips && pp.inOrder):
 		pp.finishUndeliverableRecord(a)

@@ -166,7 +166,7 @@ func (s *simulation) end(a *Attempt, retry bool) {
 	s.window.Fail(a.Offset)
 	r.past = cmp.Or(r.past, &failingRecord{})
 	r.past.addFailedAttempt(a, &s.limit, false)
-	if r.past.isLastAttempt(a, simAttempts, s.window.ShouldGiveUpEarly(a.Offset)) {
+	if r.past.isLastAttempt(a, simAttempts, s.window.ShouldGiveUpEarly(a.Offset, 0)) {
 		s.deadLetters++
 		s.window.GiveUp(a.Offset)
 		return

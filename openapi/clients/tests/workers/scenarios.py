@@ -277,6 +277,35 @@ async def full_window_gives_up_early_on_a_failing_key(s):
     assert min(s.attempts[record] for record in letters) < 8, "every record got all of its attempts"
 
 
+@scenario("push", "asyncio", gateway=False, slow="never")
+async def failing_key_is_given_up_early_once_an_added_partition_waits_for_it(s):
+    """The wait begins while the lease is held. Before and after it, each bad record gets all of its attempts."""
+
+    async def handler(call):
+        if call.record == before[3]:
+            await is_waiting.wait()
+        if call.key == "bad":
+            raise Refusal
+
+    is_waiting = asyncio.Event()
+    await s.create()
+    before = await s.append(["bad"] * 8)
+    await s.start(handler, dead_letter_topic=s.dead, max_attempts=2, retry_delay=0.05)
+    await s.until("the first record is retried", lambda: s.attempts[before[0]] == 2)
+    await s.does(await s.append(["healthy"]))
+
+    await s.ask("PATCH", s.path, {"partitions": 2})
+    after = await s.append(["bad"])
+    await s.begins([before[3]])
+    moved = await s.append(["moved"], 1)
+    await asyncio.sleep(1.1)  # an earlier lookup would still be used
+    is_waiting.set()
+
+    await s.does(moved)
+    same([letter["record"] for letter in await s.letters(9)], before + after)
+    same([s.attempts[record] for record in before + after], [2, 2, 2, 1, 1, 1, 1, 1, 2])
+
+
 @scenario("push", "asyncio")
 async def slow_call_holds_up_only_its_key(s):
     """Another partition has work at the end of the turn, and then none."""

@@ -5,7 +5,7 @@ import { formatRanges, parseRanges } from "../src/worker/ranges.js";
 import { Window } from "../src/worker/window.js";
 import { projectFile } from "./harness.js";
 
-type Step = { call: string; offset?: number; key?: string; accepted?: boolean; mayRetry?: boolean; times?: number; want?: unknown };
+type Step = { call: string; offset?: number; awaited?: number; key?: string; accepted?: boolean; mayRetry?: boolean; times?: number; want?: unknown };
 const cases: { name: string; first: number; done: string; maxRanges?: number; steps: Step[] }[] = JSON.parse(projectFile("store/window/testdata/cases.json"));
 
 const calls: Record<string, (window: Window, offset: number, step: Step) => unknown> = {
@@ -17,7 +17,8 @@ const calls: Record<string, (window: Window, offset: number, step: Step) => unkn
   closeBreaker: (window) => window.closeBreaker(),
   postpone: (window, offset) => window.postpone(offset),
   giveUp: (window, offset) => window.giveUp(offset),
-  shouldGiveUpEarly: (window, offset) => window.shouldGiveUpEarly(offset),
+  shouldGiveUpEarly: (window, offset, { awaited = 0 }) => window.shouldGiveUpEarly(offset, awaited),
+  dependsOnAwaitedOffset: (window, offset) => window.dependsOnAwaitedOffset(offset),
   canTake: (window, _, { mayRetry = false }) => window.canTake(mayRetry),
   take(window, _, { mayRetry = false }) {
     const taken = window.take(mayRetry);
