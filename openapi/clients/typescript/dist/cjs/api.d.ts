@@ -1881,6 +1881,11 @@ export interface components {
         /** @description ConsumerPosition is a consumer's committed offset and lease in one partition. */
         ConsumerPosition: {
             /**
+             * Format: int64
+             * @description Present if added partitions with records wait until the consumer reaches this offset here. A record before it that keeps failing holds up their keys too. The response to a commit never has this field.
+             */
+            awaitedOffset?: number;
+            /**
              * Format: date-time
              * @description When a commit last changed or first set the offset; null if that has never happened.
              * @example 2026-01-02T03:04:05.678Z

@@ -14,6 +14,7 @@ import { Commits } from "./commit.js";
 import { Condition } from "./condition.js";
 import { Handover } from "./handover.js";
 import { PoolCommitter } from "./pool_commits.js";
+import { AwaitedOffsets } from "./pool_growth.js";
 import { PoolPartition } from "./pool_partition.js";
 /** Even a worker without a free permit claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
@@ -38,6 +39,7 @@ export class PoolDispatcher {
     claims;
     committer;
     offers;
+    awaitedOffsets;
     #commits;
     #handover;
     #condition = new Condition();
@@ -64,6 +66,7 @@ export class PoolDispatcher {
         this.#commits = new Commits(job, this.claims);
         this.committer = new PoolCommitter(job, this.#commits, this.startReadyCalls);
         this.offers = this.#commits.offers;
+        this.awaitedOffsets = new AwaitedOffsets(job, this.claims);
         this.#handover = new Handover(this.claims);
         this.#freePermits = this.#permits = concurrency;
     }

@@ -204,7 +204,7 @@ export class PoolPartition {
             committer.commitSoon(this);
     }
     async #retryOrGiveUp(record, attempt, error) {
-        const { job, committer } = this.#pool;
+        const { job, committer, awaitedOffsets } = this.#pool;
         const { offset } = record;
         this.window.fail(offset);
         if (job.program.isUnproven)
@@ -212,11 +212,13 @@ export class PoolPartition {
         // Cancel any drain. The next worker would count attempts from 1, so a record whose calls fail slowly would never become a
         // dead letter.
         this.drain(false);
-        // If the record's key keeps failing and the window is full, the record becomes a dead letter without retries.
+        // If the record's key keeps failing and blocks other keys, the record becomes a dead letter without retries.
         // Whether the window is full is known only after the read in flight.
         if (this.#reading && this.window.isKeyAtFault(offset))
             await this.#reading;
-        const givesUpEarly = this.window.shouldGiveUpEarly(offset);
+        const needsLookup = job.options.deadLetterTopic && this.window.dependsOnAwaitedOffset(offset);
+        const awaitedOffset = needsLookup ? await awaitedOffsets.of(this.lease.partition) : 0;
+        const givesUpEarly = this.window.shouldGiveUpEarly(offset, awaitedOffset);
         const failure = { partition: this.lease.partition, record, attempt, error, givesUpEarly };
         const { delayMs, variants } = countFailure(job, failure);
         if (!variants)

@@ -229,11 +229,16 @@ export class Window {
         return failingSince > 0 && this.#newestAcceptedAttempt > failingSince;
     }
     /**
-     * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
-     * has filled the window, from blocking all other keys.
+     * Tells whether a record that has just failed should become a dead letter without retries. That is so if its key is at fault,
+     * and other keys wait for the record. They do if the window is full, or if the record is before `awaitedOffset`, which the
+     * partition must reach before added partitions can start.
      */
-    shouldGiveUpEarly(offset) {
-        return this.isKeyAtFault(offset) && this.room === 0;
+    shouldGiveUpEarly(offset, awaitedOffset) {
+        return this.isKeyAtFault(offset) && (this.room === 0 || offset < awaitedOffset);
+    }
+    /** Tells whether the awaited offset decides the result of `shouldGiveUpEarly`. */
+    dependsOnAwaitedOffset(offset) {
+        return this.isKeyAtFault(offset) && this.room > 0;
     }
     /** Closes the circuit breaker. */
     closeBreaker() {

@@ -2,6 +2,7 @@ import { Claims } from "./claim.js";
 import type { Job } from "./job.js";
 import type { Offers } from "./offers.js";
 import { PoolCommitter } from "./pool_commits.js";
+import { AwaitedOffsets } from "./pool_growth.js";
 import { type PoolContext } from "./pool_partition.js";
 export declare class PoolDispatcher implements PoolContext {
     #private;
@@ -9,6 +10,7 @@ export declare class PoolDispatcher implements PoolContext {
     readonly claims: Claims;
     readonly committer: PoolCommitter;
     readonly offers: Offers;
+    readonly awaitedOffsets: AwaitedOffsets;
     constructor(job: Job, name: string, concurrency: number);
     run(): Promise<void>;
     /** Hands out the free permits round-robin to the partitions that have a record ready, and starts those calls. */

@@ -17,6 +17,7 @@ const commit_js_1 = require("./commit.js");
 const condition_js_1 = require("./condition.js");
 const handover_js_1 = require("./handover.js");
 const pool_commits_js_1 = require("./pool_commits.js");
+const pool_growth_js_1 = require("./pool_growth.js");
 const pool_partition_js_1 = require("./pool_partition.js");
 /** Even a worker without a free permit claims this often. Otherwise its first partition could keep all others waiting. */
 const claimEveryMs = 10_000;
@@ -41,6 +42,7 @@ class PoolDispatcher {
     claims;
     committer;
     offers;
+    awaitedOffsets;
     #commits;
     #handover;
     #condition = new condition_js_1.Condition();
@@ -67,6 +69,7 @@ class PoolDispatcher {
         this.#commits = new commit_js_1.Commits(job, this.claims);
         this.committer = new pool_commits_js_1.PoolCommitter(job, this.#commits, this.startReadyCalls);
         this.offers = this.#commits.offers;
+        this.awaitedOffsets = new pool_growth_js_1.AwaitedOffsets(job, this.claims);
         this.#handover = new handover_js_1.Handover(this.claims);
         this.#freePermits = this.#permits = concurrency;
     }

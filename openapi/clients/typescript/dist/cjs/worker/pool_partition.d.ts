@@ -3,6 +3,7 @@ import type { Job } from "./job.js";
 import type { Offers } from "./offers.js";
 import { PageCache } from "./pages.js";
 import type { CommitSource, PoolCommitter } from "./pool_commits.js";
+import type { AwaitedOffsets } from "./pool_growth.js";
 import { Window } from "./window.js";
 /** What a partition needs from its worker's dispatcher. */
 export interface PoolContext {
@@ -10,6 +11,7 @@ export interface PoolContext {
     claims: Claims;
     committer: PoolCommitter;
     offers: Offers;
+    awaitedOffsets: AwaitedOffsets;
     /** Starts calls if there are free permits. A partition calls it whenever a record may have become ready. */
     startReadyCalls(): void;
     /** Hashes a record key. */

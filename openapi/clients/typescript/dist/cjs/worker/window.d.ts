@@ -73,10 +73,13 @@ export declare class Window {
      */
     isKeyAtFault(offset: number): boolean;
     /**
-     * Tells whether a record that has just failed should become a dead letter without retries. That keeps one failing key, which
-     * has filled the window, from blocking all other keys.
+     * Tells whether a record that has just failed should become a dead letter without retries. That is so if its key is at fault,
+     * and other keys wait for the record. They do if the window is full, or if the record is before `awaitedOffset`, which the
+     * partition must reach before added partitions can start.
      */
-    shouldGiveUpEarly(offset: number): boolean;
+    shouldGiveUpEarly(offset: number, awaitedOffset: number): boolean;
+    /** Tells whether the awaited offset decides the result of `shouldGiveUpEarly`. */
+    dependsOnAwaitedOffset(offset: number): boolean;
     /** Closes the circuit breaker. */
     closeBreaker(): void;
     /** Returns the position, and the done offsets after it as far as they can be stored. It looks at every run. */
