@@ -13,6 +13,7 @@ import (
 	"github.com/oncelog/oncelog/server/webhook/internal/pages"
 	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
+	"github.com/oncelog/oncelog/store/offsets"
 	"github.com/oncelog/oncelog/store/window"
 )
 
@@ -114,8 +115,39 @@ func (s *Service) collectDiagnosisInput(
 			DeadLetterWriteFailed: f.LetterRefused(),
 			HasEarlierUndelivered: f.BehindOpen(),
 		}
+		p.EndlessWait = s.findEndlessWait(ctx, w, c, f)
 	}
 	return p
+}
+
+// findEndlessWait returns the wait of added partitions for a failing record, if only the target or an operator can end
+// it: the record's failures count only once another record is accepted, and the push has none left to try.
+func (s *Service) findEndlessWait(
+	ctx context.Context, w *pushWorker, c *push.Condition, f *push.Failure,
+) *diagnosis.GrowthWait {
+	if !f.NeedsAcceptedRecord() {
+		return nil
+	}
+	for _, p := range c.Partitions {
+		if p.HasUntried || p.Full {
+			return nil
+		}
+	}
+
+	partition := f.Last.Partition
+	consumer, err := s.engine.Consumer(store.Peek(ctx), w.name.Topic, w.name.Consumer)
+	if err != nil || partition >= len(consumer.Partitions) {
+		return nil
+	}
+
+	awaited := consumer.AwaitedOffsets()[partition]
+	if f.Offset >= awaited {
+		return nil
+	}
+
+	at := &consumer.Partitions[partition]
+	undelivered := offsets.Of(offsets.Range{First: at.NextOffset, Last: awaited - 1}).Without(at.Done)
+	return &diagnosis.GrowthWait{Offset: awaited, Undelivered: int(undelivered.Count())}
 }
 
 func attemptToDiagnosisFailure(a *push.Attempt) diagnosis.Failure {

@@ -90,6 +90,12 @@ func (f *Failure) WillGiveUp() bool {
 	return f.Last.Counts() || f.context.concurrent && f.Last.mayBeCausedByRecord()
 }
 
+// NeedsAcceptedRecord reports whether the record's last failure has not counted only because the target has accepted no
+// other record. Call it only on a Failure taken from [Activity.Lowest].
+func (f *Failure) NeedsAcceptedRecord() bool {
+	return f.context.concurrent && f.Last.mayBeCausedByRecord() && !f.Last.Counts()
+}
+
 // hasCountingStopped reports whether the target closes the record's connections, and another record has already become
 // a dead letter for that reason.
 func (f *Failure) hasCountingStopped() bool { return f.context.gaveUpOnClosed && f.Last.WasClosed() }

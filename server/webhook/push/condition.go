@@ -51,6 +51,7 @@ type PartitionCondition struct {
 	// open.
 	Full        bool
 	BreakerOpen bool
+	HasUntried  bool // a record is ready for its first attempt
 	// Busiest lists the record keys with the most undelivered records, in descending order. BusiestFailing does
 	// the same for only the keys whose first record has failed.
 	Busiest, BusiestFailing []window.Key
@@ -134,6 +135,7 @@ func (pp *partitionPusher) condition() PartitionCondition {
 		Failing:     pp.w.countFailingRecords(pp.Partition),
 		Full:        pp.isBlockedByInFlightLimit(),
 		BreakerOpen: pp.isCircuitBreakerOpen(),
+		HasUntried:  pp.window.CanTake(false),
 	}
 
 	for k := range pp.window.Keys() {

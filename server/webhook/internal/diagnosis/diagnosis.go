@@ -39,6 +39,9 @@ type Push struct {
 	FailedSince int     // number of distinct records that have failed since LastAccepted
 	Record      *Record // the record that has been failing the longest, or nil
 	Full        *Window // a partition whose in-flight window is full, or nil
+	// EndlessWait is set if added partitions wait for Record, whose failures do not count until the target accepts
+	// another record, and the push has no other record to try.
+	EndlessWait *GrowthWait
 	// Busiest returns the record keys with the largest backlog. BusiestFailing considers only keys whose first
 	// pending record has failed. Both are functions because they may have to read records from the store.
 	Busiest, BusiestFailing func() []Key
@@ -74,6 +77,12 @@ type Window struct {
 	Partition int
 	Records   int
 	Busiest   func() []Key
+}
+
+// GrowthWait describes what added partitions wait for in the partition of a failing record.
+type GrowthWait struct {
+	Offset      int64 // the offset that the partition must reach
+	Undelivered int   // the number of undelivered records before that offset
 }
 
 // Key is a record key and the number of its records that are waiting for delivery.

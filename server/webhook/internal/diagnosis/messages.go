@@ -29,7 +29,8 @@ func (p *Push) explainFailingTarget() Verdict {
 		textIf(p.CircuitBreakerOpen, "Until an attempt succeeds, it makes only one a second."),
 		textIf(p.Full != nil, "Its window is full, so it tries no later records."),
 		fmt.Sprintf("To retry at once, run %s.", p.formatCLICommand("push resume")),
-		p.describeDeadLettersOfFailingTarget())
+		p.describeDeadLettersOfFailingTarget(),
+		p.endlessWaitAdvice())
 }
 
 // describeDeadLettersOfFailingTarget says which records become dead letters if the target keeps failing in the same
@@ -109,7 +110,7 @@ func (p *Push) explainFailingRecords() Verdict {
 	}
 
 	const holdsUp = "The push keeps trying, and within a partition, only later records with the same key wait."
-	if p.LastAccepted.IsZero() {
+	if p.LastAccepted.IsZero() && p.EndlessWait == nil {
 		return Verdict{
 			Reason: r.describeFailures(),
 			Advice: joinSentences("The push keeps trying.", mayFailForOthersAdvice, p.failingRecordAdvice()),
@@ -124,6 +125,14 @@ func (p *Push) explainFailingRecords() Verdict {
 	case len(keys) > 0:
 		reason += fmt.Sprintf(" The most records wait for %s.", formatKeyList(keys))
 	}
+	if p.EndlessWait != nil {
+		return newVerdict(openapi.CauseKeysFail, keys,
+			joinSentences(reason, r.describeFailures()),
+			fmt.Sprintf("Fix the target, check the push's URL and secrets, and run %s to retry at once.",
+				p.formatCLICommand("push resume")),
+			p.endlessWaitAdvice())
+	}
+
 	return newVerdict(openapi.CauseKeysFail, keys,
 		joinSentences(reason, r.describeFailures()),
 		holdsUp,
@@ -175,6 +184,23 @@ func (p *Push) failingRecordAdvice() string {
 	return joinSentences(fix, letters, textIf(!r.HasEarlierUndelivered, fmt.Sprintf(
 		"As a last resort, skip the record with %s. That leaves no copy to resend later.",
 		p.formatCLICommand("consumers seek", fmt.Sprintf("--partition %d --to %d", r.Partition, r.Offset+1)))))
+}
+
+// endlessWaitAdvice says why the wait of added partitions does not end by itself, and how to end it. It returns "" if
+// there is no such wait.
+func (p *Push) endlessWaitAdvice() string {
+	wait := p.EndlessWait
+	if wait == nil {
+		return ""
+	}
+
+	seek := p.formatCLICommand("consumers seek", fmt.Sprintf("--partition %d --to %d", p.Record.Partition, wait.Offset))
+	return joinSentences(
+		"The push has no other record to try, because the added partitions wait for the failing ones.",
+		textIf(p.MaxAttempts > 0, "Such a failure counts towards a dead letter only after the target has accepted "+
+			"another record, so the wait does not end by itself."),
+		fmt.Sprintf("If the target refuses only the failing keys, end the wait with %s. "+
+			"That skips %s, and leaves no dead letter.", seek, pluralize(wait.Undelivered, "undelivered record")))
 }
 
 func (p *Push) explainHotKey(keys []Key) Verdict {
