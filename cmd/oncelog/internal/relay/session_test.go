@@ -111,6 +111,9 @@ func TestGrowsTheTargetToAMultipleWhileItsConsumerIsBehind(t *testing.T) {
 	if !strings.Contains(r.output(), "now has 4 partitions") {
 		t.Errorf("the relay says %q, want it to have asked for 4 partitions", r.output())
 	}
+	if !strings.Contains(r.output(), "keys are placed differently") {
+		t.Errorf("the relay says %q, want a warning about keys", r.output())
+	}
 }
 
 func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
