@@ -239,6 +239,34 @@ func TestFindingOfABlockedPushNamesThePartitionsThatWait(t *testing.T) {
 	})
 }
 
+func TestFindingNamesTheWaitsOfSeveralGrowths(t *testing.T) {
+	t.Parallel()
+	e := newBoltEnv(t, func(o *server.Options) { o.StuckAfter = time.Second })
+	e.doJSON("PUT", "/topics/t", `{"partitions":2}`).wantStatus(201)
+	e.doJSON("PUT", "/topics/t/consumers/c/partitions/0", `{"nextOffset":0}`).wantStatus(200)
+	appendToEach := func(partitions int) {
+		for partition := range partitions {
+			e.doJSON("POST", fmt.Sprintf("/topics/t/records?partition=%d", partition), `1`).wantStatus(200)
+		}
+	}
+
+	appendToEach(2)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":4}`).wantStatus(200)
+	appendToEach(4)
+	e.doJSON("PATCH", "/topics/t", `{"partitions":8}`).wantStatus(200)
+	appendToEach(8)
+	e.doJSON("PUT", "/topics/t/consumers/c/partitions/1", `{"nextOffset":1}`).wantStatus(200)
+
+	namesAllWaits := func(f openapi.Finding) bool {
+		return strings.HasSuffix(f.Sentence, "the added partitions 2, 4 and 6 wait until partition 0 reaches offset 1. "+
+			"The added partition 5 waits until partition 1 reaches offset 2. "+
+			"The added partition 7 waits until partition 3 reaches offset 1.")
+	}
+	e.waitFor("a finding names all waits", func() bool {
+		return slices.ContainsFunc(decodeBody[openapi.FindingList](e.get("/findings")).Findings, namesAllWaits)
+	})
+}
+
 // A seek gives a partition a new generation, as a claim does. The wait that follows is no time that a worker has spent on
 // the partition's first record.
 func TestWaitForAParentDoesNotCountAsBeingStuck(t *testing.T) {

@@ -1,6 +1,8 @@
 package endtoend
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -31,6 +33,20 @@ func TestCommandsSayWhichPartitionWaits(t *testing.T) {
 	if out := g.oncelog("consumers", "show", "orders", "stock"); strings.Contains(out, "WAITS_FOR") {
 		t.Errorf("after the wait, consumers show prints:\n%s", out)
 	}
+}
+
+func TestPushShowSaysWhichPartitionWaits(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t, "--push-allow", "127.0.0.1/32")
+	growBehindConsumer(g)
+	target := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(target.Close)
+	g.oncelog("push", "set", "orders", "stock", target.URL)
+
+	g.wantOutputMatches(0, "push show orders stock", `WAITS_FOR`, `
+1 .* partition 0 to reach offset 2
+`)
+	g.wantOutputMatches(0, "push show orders stock --output json", `"waitsFor": ?\{\s*"partition": ?0,\s*"offset": ?2`)
 }
 
 func TestTopicUpdateSpeaksOnlyOfAWaitOrALostOrder(t *testing.T) {
