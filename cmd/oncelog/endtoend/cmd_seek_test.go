@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/openapi"
 )
@@ -89,6 +90,48 @@ func TestSeekToATimeSkipsNoRecordOfAPush(t *testing.T) {
 	g.oncelog("topic", "erase", "t", "--partition", "0", "--offset", "2")
 	g.wantOutputContains(0, "consumers seek t shop"+later)
 	g.wantOutputContains(0, "consumers seek t shop --to 2000-01-01T00:00:00Z", "repeats")
+}
+
+func TestReplayFromATimeSkipsNoRecordOfAStuckPartition(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 2, openapi.TopicConfig{})
+	appendDay := func() {
+		for partition := range 2 {
+			g.appendRecords("t", partition, textRecord("a"), textRecord("b"))
+		}
+	}
+
+	appendDay()
+	time.Sleep(5 * time.Millisecond)
+	midnight := time.Now().UTC().Format(time.RFC3339Nano)
+	time.Sleep(5 * time.Millisecond)
+	appendDay()
+
+	g.wantOutputContains(0, "consumers seek t new --to "+midnight, "skips 4 records")
+	g.oncelog("consumers", "seek", "t", "behind", "--to", "earliest")
+	g.wantOutputContains(0, "consumers seek t behind --to "+midnight, "skips 4 records")
+
+	g.oncelog("consumers", "seek", "t", "stuck", "--partition", "0", "--to", "latest")
+	g.wantOutputContains(exitFailure, "consumers seek t stuck --to "+midnight,
+		"In partition 1, offset 0 still waits", "--partition 0 --to 2", "no partition was changed")
+	g.wantOutputMatches(0, "consumers show t stuck", `\n0 +4 `, `\n1 +0 `)
+
+	g.oncelog("consumers", "seek", "t", "stuck", "--partition", "1", "--to", "2")
+	g.wantOutputContains(0, "consumers seek t stuck --to "+midnight, "the seek repeats 2 records")
+}
+
+func TestSeekWarnsOfATimeInTheFuture(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	g.wantOutputContains(0, "consumers seek t c --to 2999-01-01T00:00:00Z", "is in the future")
+
+	said := g.startCommand("consumers", "seek", "t", "c", "--to", "2000-01-01T00:00:00Z").wait(exitOK)
+	if strings.Contains(said, "future") {
+		t.Errorf("a seek to the past says %q, want no warning", said)
+	}
 }
 
 // With a misspelt name, the consumer that was meant does not move.
