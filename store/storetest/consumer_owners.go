@@ -73,14 +73,14 @@ func testAdminsSeekLeavesNoOwner(e *testEnv) {
 	}
 }
 
-// testHandledCommitTakesOwnership checks that an admin who marks records as handled, as a relay does, becomes the owner
-// of a consumer that has none, and of no other.
-func testHandledCommitTakesOwnership(e *testEnv) {
+// testHandledCommitOwnsOnlyANewConsumer checks that an admin who marks records as handled, as a relay does, becomes the
+// owner of a consumer that it creates, and of no other.
+func testHandledCommitOwnsOnlyANewConsumer(e *testEnv) {
 	p := e.createTopicWithRecords(2, 10)
 	e.mustCommitAsAdmin("root", offsetCommit(p, "prepared", 1, 0))
 	e.asPrincipal("alice").mustCommitOffsets(offsetCommit(p, "hers", 1, 0))
 
-	owners := map[string]string{"new": "relay", "prepared": "relay", "hers": "alice"}
+	owners := map[string]string{"new": "relay", "prepared": "", "hers": "alice"}
 	for consumer := range owners {
 		e.mustCommitAsAdmin("relay", store.PositionCommit{Partition: p, Consumer: consumer, NextOffset: 2, Handled: true})
 	}
@@ -91,8 +91,12 @@ func testHandledCommitTakesOwnership(e *testEnv) {
 	otherPartition := store.Partition{Topic: p.Topic, Number: 1}
 	for consumer, owner := range owners {
 		e.expectOwner(p, consumer, owner)
-		err := e.asPrincipal("bob").tryCommitOffsets(offsetCommit(otherPartition, consumer, 9, 0))
-		e.expectErrorCode("another principal's seek", err, store.CodeForbidden)
+		seek := offsetCommit(otherPartition, consumer, 9, 0)
+		if owner == "" {
+			e.asPrincipal("bob").mustCommitOffsets(seek)
+			continue
+		}
+		e.expectErrorCode("another principal's seek", e.asPrincipal("bob").tryCommitOffsets(seek), store.CodeForbidden)
 	}
 }
 

@@ -20,7 +20,7 @@ func testConsumerPositions(t *testing.T, f Factory) {
 		"concurrent":   testConcurrentCommitsStoreOutputOnce,
 		"owners":       testConsumerOwnership,
 		"admin-seek":   testAdminsSeekLeavesNoOwner,
-		"handled":      testHandledCommitTakesOwnership,
+		"handled":      testHandledCommitOwnsOnlyANewConsumer,
 		"limit":        testConsumersPerTopicLimit,
 		"greedy":       testConsumersPerPrincipalLimit,
 	} {

@@ -2,15 +2,19 @@ package position
 
 import "github.com/oncelog/oncelog/store"
 
-// FirstOwner returns the principal that becomes a consumer's owner through a commit of u, if the consumer is new or has
-// no owner. It returns "" for an admin, who prepares or repairs the consumer for another principal's workers. Only if
-// the commit marks records as handled is the admin itself their reader.
-func FirstOwner(u *store.Unit, c *store.PositionCommit) string {
-	if u.Admin && !c.Handled {
+// OwnerAfterCommit returns the principal that becomes a consumer's owner through a commit of u, if the consumer is new or
+// has no owner. It returns "" for an admin, who prepares or repairs the consumer for another principal's workers. Only
+// an admin who creates the consumer by marking records as handled, as a relay does, is itself their reader.
+func OwnerAfterCommit(u *store.Unit, c *store.PositionCommit, isNew bool) string {
+	isOwnReader := isNew && c.Handled
+	if u.Admin && !isOwnReader {
 		return ""
 	}
 	return u.Principal
 }
+
+// FirstOwner is [OwnerAfterCommit] for a new consumer.
+func FirstOwner(u *store.Unit, c *store.PositionCommit) string { return OwnerAfterCommit(u, c, true) }
 
 // NotOwner returns the error for a consumer that belongs to another principal. It does not reveal the owner.
 func NotOwner(topic, consumer string) error {
