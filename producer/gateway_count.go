@@ -19,6 +19,9 @@ const (
 	// gatewayCountMaxAge is how long a count routes records, from the start of its lookup. It is also the longest wait
 	// for the next lookup.
 	gatewayCountMaxAge = time.Second
+	// lateCountMaxAge is how long a count is used that has expired on its way. On such a slow link, a busy topic would
+	// otherwise keep waiting in vain.
+	lateCountMaxAge = 2 * time.Second
 	// unconfirmedCountMaxAge is how long the old count is used after a lookup has failed. The records of that time cause
 	// further lookups, so only the first record of an outage waits, unless the program pauses for longer.
 	unconfirmedCountMaxAge = 10 * time.Second
@@ -52,11 +55,12 @@ func (p *Producer) startCountValidity(t *topicMetadata, askedAt time.Time) {
 		return
 	}
 
+	p.hasExpiringCounts.Store(true)
 	if time.Since(askedAt) > gatewayCountMaxAge {
-		askedAt = time.Now() // on such a slow link, every record would otherwise wait in vain
+		t.validity = newCountValidity(time.Now(), lateCountMaxAge)
+		return
 	}
 	t.validity = newCountValidity(askedAt, gatewayCountMaxAge)
-	p.hasExpiringCounts.Store(true)
 }
 
 // renewCountIfDue starts the lookup of a gateway's partition count if it is time. If the count has expired, it returns a

@@ -22,7 +22,10 @@ var writesThatTheClientRoutes = map[string]writeFunc{"Send": writeBySend, "Trans
 func (w *world) gatewayProducer(write writeFunc, opts ...producer.Option) *producer.Producer {
 	w.t.Helper()
 	p := w.producer(append(opts, producer.WithTransport(&gatewayImitator{RoundTripper: w.network}))...)
-	w.t.Cleanup(func() { closeProducer(w.t, p) })
+	w.t.Cleanup(func() {
+		closeProducer(w.t, p)
+		time.Sleep(time.Minute) // for the requests that the network has delayed
+	})
 	noError(w.t, write(w.t.Context(), p, keyedRecord(0, 3)))
 	return p
 }
@@ -46,13 +49,15 @@ func (w *world) disturbLookups(f fault) {
 	})
 }
 
-// timeWrites writes a record for partition 5 of 6 every 100 ms, and returns how long the writes have taken in all.
+// timeWrites writes a record for partition 5 of 6 every 100 ms. It returns how much longer than the network's greatest
+// latency the writes have taken in all.
 func timeWrites(t *testing.T, p *producer.Producer, write writeFunc, n int) (total time.Duration) {
 	t.Helper()
+	const maxLatency = 64 * time.Millisecond
 	for range n {
 		began := time.Now()
 		noError(t, write(t.Context(), p, keyedRecord(5, 6)))
-		total += time.Since(began)
+		total += max(0, time.Since(began)-maxLatency)
 		time.Sleep(100 * time.Millisecond)
 	}
 	return total
@@ -119,12 +124,13 @@ func TestBusyTopicNeverWaitsForItsCount(t *testing.T) {
 	forEachWrite(t, writesThatTheClientRoutes, func(t *testing.T, w *world, write writeFunc) {
 		p := w.gatewayProducer(write)
 		w.disturbLookups(fault{delay: 200 * time.Millisecond})
+		began := time.Now()
 
 		if waited := timeWrites(t, p, write, 100); waited > 0 {
 			t.Errorf("the writes have waited for %v", waited)
 		}
-		if got := w.count("topic"); got < 10 || got > 21 {
-			t.Errorf("got %d lookups in ten seconds, want one or two a second", got)
+		if got, seconds := w.count("topic"), int(time.Since(began).Seconds()); got < seconds || got > 2*seconds+2 {
+			t.Errorf("got %d lookups in %d seconds, want one or two a second", got, seconds)
 		}
 	})
 }
