@@ -31,6 +31,10 @@ export declare class Topics {
     get(topic: string, { signal, deadline }?: LookupOptions): Promise<TopicMetadata>;
     /** Returns what `get` would resolve to, if that is known already. */
     peek(topic: string): TopicMetadata | undefined;
+    /** Like `peek`, but also returns undefined if a record must wait for a gateway's count. It renews a count that is due. */
+    peekCurrent(topic: string): TopicMetadata | undefined;
+    /** Resolves when the partition count that `get` has for a topic may route records. Returns undefined if it may already. */
+    whenCurrent(topic: string): Promise<void> | undefined;
     /**
      * Tells whether the cache shows that the topic exists. It makes no request, so false may also mean that the topic is not cached.
      */

@@ -61,6 +61,11 @@ class Writer {
     async append(record, idempotencyKey) {
         const deadline = this.#server.deadline();
         const key = await sendableKey(idempotencyKey);
+        // The server routes only an append with an idempotency key.
+        const needsCurrentCount = idempotencyKey === undefined && record.key !== undefined && record.partition === undefined;
+        const renewal = needsCurrentCount && this.#topics.whenCurrent(record.topic);
+        if (renewal)
+            await renewal;
         const { partitions, inKafka } = await this.#topics.get(record.topic);
         const chosen = (0, record_js_1.route)(record, partitions, () => (0, record_js_1.partitionOf)(key, partitions));
         const fence = await this.#fence.header(record.topic);
@@ -170,6 +175,10 @@ class Writer {
     }
     /** Groups a transaction's records by topic and partition. `home` selects the partition of a record that has nothing else to select it. */
     async #routeToBatches(records, home, signal) {
+        const routedTopics = new Set(records.filter(({ partition }) => partition === undefined).map(({ topic }) => topic));
+        const renewals = Array.from(routedTopics, (topic) => this.#topics.whenCurrent(topic)).filter(Boolean);
+        if (renewals.length > 0)
+            await Promise.all(renewals);
         const topics = new Map();
         const batches = new Map();
         for (const [i, record] of records.entries()) {

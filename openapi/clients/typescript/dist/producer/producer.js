@@ -65,7 +65,8 @@ export class Producer {
             return this.refuse(topic, error);
         }
         const earlier = this.#unrouted.get(topic);
-        const metadata = (this.#skipper ?? this.#topics).peek(topic);
+        const needsCurrentCount = pending.record.key !== undefined && pending.record.partition === undefined && this.#ids.name === undefined;
+        const metadata = needsCurrentCount ? this.#topics.peekCurrent(topic) : (this.#skipper ?? this.#topics).peek(topic);
         if (earlier)
             earlier.records.push(pending);
         else if (metadata && !this.#hasCountChanged(topic, metadata))
@@ -184,6 +185,9 @@ export class Producer {
     }
     /** Looks up a topic's metadata, and then routes the records that have waited for it, in their order. */
     async #lookUpAndRoute(topic, waiting) {
+        const renewal = this.#ids.name === undefined && this.#topics.whenCurrent(topic);
+        if (renewal)
+            await renewal;
         while (waiting.length > 0) {
             const lastBeforeLookup = waiting.at(-1)?.number ?? -1;
             try {
