@@ -1,8 +1,11 @@
 package server
 
 import (
+	"context"
 	"slices"
+	"time"
 
+	"github.com/oncelog/oncelog/server/internal/traits"
 	"github.com/oncelog/oncelog/store"
 )
 
@@ -14,6 +17,9 @@ type readOrder struct {
 	// hadUnread tells for each partition whether it had unread records when the page began. A parent without any holds
 	// nothing up, even if a repair has cut it off before the offset of the growth.
 	hadUnread []bool
+	// mayGetOlderRecords lifts that exception for a gateway, where records from before the growth can still be on their way,
+	// or hidden by an open transaction.
+	mayGetOlderRecords bool
 
 	partitions []int // those with unread records, in the order in which to read them
 	ready      int   // how many of them, from the first, had nothing to wait for when the page began
@@ -21,12 +27,13 @@ type readOrder struct {
 
 // newReadOrder moves the waiting partitions to the end of unread, with parents first. One page can then hold all
 // records, wherever its cursor begins.
-func newReadOrder(t *store.Topic, unread []int, offsets []int64) readOrder {
+func newReadOrder(st store.Engine, t *store.Topic, unread []int, offsets []int64) readOrder {
 	order := readOrder{growths: t.Growths, offsets: offsets, partitions: unread, ready: len(unread)}
 	if t.Growths == nil {
 		return order
 	}
 
+	order.mayGetOlderRecords = traits.Of(st).SharedByServers
 	order.hadUnread = make([]bool, t.Partitions)
 	for _, number := range unread {
 		order.hadUnread[number] = true
@@ -48,8 +55,26 @@ func newReadOrder(t *store.Topic, unread []int, offsets []int64) readOrder {
 
 // waits reports whether the reader has records left that must come before those of a partition.
 func (o *readOrder) waits(partition int) bool {
-	hasUnread := func(parent int, before int64) bool { return o.hadUnread[parent] && o.offsets[parent] < before }
+	hasUnread := func(parent int, before int64) bool {
+		return (o.hadUnread[parent] || o.mayGetOlderRecords) && o.offsets[parent] < before
+	}
 	return !o.growths.WaitOf(partition, hasUnread).IsZero()
+}
+
+// heldBackPause is how long a read waits if it cannot return any of its unread records yet.
+const heldBackPause = 200 * time.Millisecond
+
+// pauseIfAllWait slows a reader down whose page is empty although it is not the last, because the reader asks for the next
+// one at once. That happens only on a gateway.
+func (o *readOrder) pauseIfAllWait(ctx context.Context) {
+	if o.ready > 0 || len(o.partitions) == 0 {
+		return
+	}
+
+	select {
+	case <-time.After(heldBackPause):
+	case <-ctx.Done():
+	}
 }
 
 // sharers returns how many partitions share the rest of the page when the i-th is read. Waiting partitions get only

@@ -21,11 +21,8 @@ func (c *topicUpdateCmd) explainGrowth(
 	var err error
 	switch {
 	case t.Partitions == had:
-	case t.IsGateway:
-		notice = "warning: a gateway does not keep the order when partitions are added, " +
-			"so a key's new records can be handled before its older ones"
 	case t.Partitions%had == 0:
-		notice, err = c.describeWaitingConsumers(ctx, client)
+		notice, err = c.describeWaitingConsumers(ctx, client, t)
 	default:
 		notice, err = describeUnorderedReplay(ctx, client, t, had)
 	}
@@ -40,7 +37,9 @@ func (c *topicUpdateCmd) explainGrowth(
 }
 
 // describeWaitingConsumers returns a notice about the consumers that are behind, or "" if there are none.
-func (c *topicUpdateCmd) describeWaitingConsumers(ctx context.Context, client *producer.Client) (string, error) {
+func (c *topicUpdateCmd) describeWaitingConsumers(
+	ctx context.Context, client *producer.Client, t *openapi.Topic,
+) (string, error) {
 	consumers, err := inventory.Consumers(ctx, client, c.Topic)
 	behind := slices.DeleteFunc(consumers, func(c openapi.ConsumerSummary) bool { return c.Lag == 0 })
 	if err != nil || len(behind) == 0 {
@@ -51,9 +50,13 @@ func (c *topicUpdateCmd) describeWaitingConsumers(ctx context.Context, client *p
 	if len(behind) > 1 {
 		who = fmt.Sprintf("%d consumers are behind, such as %q", len(behind), behind[0].Name)
 	}
+	exception := ""
+	if t.IsGateway {
+		exception = ", unless it is a Kafka program"
+	}
 	return fmt.Sprintf("%s; to keep each key in order, a consumer starts on an added partition only after the older "+
-		"records of its keys; to see the progress, run %s",
-		who, advice.Command("consumers show", c.FormatURLFlag(), c.Topic, behind[0].Name)), nil
+		"records of its keys%s; to see the progress, run %s",
+		who, exception, advice.Command("consumers show", c.FormatURLFlag(), c.Topic, behind[0].Name)), nil
 }
 
 // describeUnorderedReplay returns a notice for a growth that was no multiple, or "" if the topic has no records.
@@ -64,6 +67,10 @@ func describeUnorderedReplay(ctx context.Context, client *producer.Client, t *op
 		return "", err
 	}
 
+	example := "as in a replay"
+	if t.IsGateway {
+		example = "such as a consumer that is behind" // a single server refuses the growth then
+	}
 	return fmt.Sprintf("warning: %d is not a multiple of %d, so a reader that has yet to read the existing records, "+
-		"as in a replay, can get a key's new records before its older ones", t.Partitions, had), nil
+		"%s, can get a key's new records before its older ones", t.Partitions, had, example), nil
 }

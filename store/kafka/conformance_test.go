@@ -14,6 +14,7 @@ func TestConformance(t *testing.T) {
 		Open: func(t testing.TB, _ *storetest.Clock) store.Engine {
 			t.Helper()
 			s := open(t)
+			s.SkipDelays()
 			ctx := context.WithoutCancel(t.Context())
 			topics, err := s.Topics(ctx, "", store.MaxReadRecords)
 			if err != nil {
@@ -32,6 +33,9 @@ func TestConformance(t *testing.T) {
 			"Topics/create":                "the settings of producers are those of the cluster",
 			"Topics/update":                "Kafka does not count changes, so versions are digests",
 			"Topics/grow":                  "Kafka does not count changes, so versions are digests",
+			"Growth/no-multiple":           "a gateway accepts any number, because Kafka's own tools do",
+			"Growth/no-next":               "a gateway accepts any number, because Kafka's own tools do",
+			"Growth/server-routing":        "a refusal could not prove that no copy of the append will be stored",
 			"AppendRule/in-order":          "Kafka does not tell which batches it remembers",
 			"AppendRule/epochs":            "Kafka does not tell which batches it remembers",
 			"Duplicates/window":            "Kafka does not tell which batches it remembers",
