@@ -508,7 +508,7 @@ export interface paths {
         head?: never;
         /**
          * Change a topic
-         * @description Changes the configuration with a merge patch (RFC 7396): omitted fields are unchanged, and null resets a field to its default. If the body has a `clear` field, only the settings listed there are reset. The number of partitions can only grow.
+         * @description Changes the configuration with a merge patch (RFC 7396): omitted fields are unchanged, and null resets a field to its default. If the body has a `clear` field, only the settings listed there are reset. The number of partitions can only grow. A gateway responds to that after a few seconds, when clients no longer use the old number.
          *
          *     Scope: `admin`.
          */
