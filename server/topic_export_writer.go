@@ -219,6 +219,9 @@ func newRecordsNotVisibleYetError() error {
 }
 
 // sendRecords streams the records from e.start to e.end, one partition after another.
+//
+// It must send them in ascending order. When a topic grows to a multiple of its partitions, a key can only move to a
+// higher one, so that order alone keeps each key's older records before its newer ones.
 func (e *topicExporter) sendRecords(ctx context.Context) error {
 	var ranges []store.ReadRange
 	for number, offset := range e.start.Offsets {

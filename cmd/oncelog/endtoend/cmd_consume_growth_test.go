@@ -1,6 +1,8 @@
 package endtoend
 
 import (
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -33,4 +35,39 @@ func TestFollowerFromAnOffsetFailsWhenPartitionsAreAdded(t *testing.T) {
 	}
 	onePartition.wantLine("second")
 	onePartition.wait(exitOK)
+}
+
+func TestExportsAndPlainConsumeKeepEachKeysOrderAcrossAddedPartitions(t *testing.T) {
+	t.Parallel()
+	const keys = 100
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	// The last count is more than consume prefetches at once.
+	for step, partitions := range []int{1, 2, 6, 96} {
+		g.oncelog("topic", "update", "t", "--partitions", fmt.Sprint(partitions))
+		var lines strings.Builder
+		for key := range keys {
+			fmt.Fprintf(&lines, "k%d:key%d-step%d\n", key, key, step)
+		}
+		g.mustRunWithInput(lines.String(), "produce", "t", "--key-separator", ":")
+	}
+
+	csv, _ := g.download("/topics/t/export.csv")
+	ndjson, _ := g.download("/topics/t/export.ndjson")
+	for reader, output := range map[string]string{
+		"consume": g.oncelog("consume", "t"), "consume -o json": g.oncelog("consume", "t", "-o", "json"),
+		"export.csv": csv, "export.ndjson": ndjson,
+	} {
+		stepsByKey := map[string]string{}
+		for _, match := range regexp.MustCompile(`key(\d+)-step(\d)`).FindAllStringSubmatch(output, -1) {
+			stepsByKey[match[1]] += match[2]
+		}
+
+		for key := range keys {
+			if got := stepsByKey[fmt.Sprint(key)]; got != "0123" {
+				t.Errorf("%s has the steps %q for key %d, want 0123", reader, got, key)
+			}
+		}
+	}
 }
