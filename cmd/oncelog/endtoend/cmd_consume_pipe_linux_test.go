@@ -69,12 +69,17 @@ func startPipedConsumer(t *testing.T, open pipeOpener, partitions, workers int) 
 		}
 		g.mustRunWithInput(lines.String(), "produce", "t", "--partition", fmt.Sprint(partition))
 	}
+	return g, startConsumeIntoPipe(t, g, open, "--workers", fmt.Sprint(workers))
+}
 
+// startConsumeIntoPipe starts the consumer c of the topic t.
+func startConsumeIntoPipe(t *testing.T, g *serverProcess, open pipeOpener, flags ...string) *commandProcess {
+	t.Helper()
 	reader, writer := open(t)
 	defer writer.Close()
 	c := &commandProcess{
 		tb:         t,
-		cmd:        exec.Command("oncelog", "consume", "t", "--consumer", "c", "--workers", fmt.Sprint(workers)),
+		cmd:        exec.Command("oncelog", append([]string{"consume", "t", "--consumer", "c"}, flags...)...),
 		stdoutPipe: reader,
 		out:        bufio.NewReader(iotest.OneByteReader(reader)),
 	}
@@ -89,7 +94,7 @@ func startPipedConsumer(t *testing.T, open pipeOpener, partitions, workers int) 
 		_ = c.cmd.Process.Kill() // it has usually exited already
 		reader.Close()
 	})
-	return g, c
+	return c
 }
 
 func readPipedLines(t *testing.T, c *commandProcess, count int) (lines []string) {
