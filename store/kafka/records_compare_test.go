@@ -66,6 +66,28 @@ func TestKeyFromASelectorRefusesOnlyADifferentRecord(t *testing.T) {
 	}
 }
 
+func TestRetryMayReorderHeadersWithDifferentNames(t *testing.T) {
+	t.Parallel()
+	const a1, a2, b1 = `{"name":"a","value":"1"}`, `{"name":"a","value":"2"}`, `{"name":"b","value":"1"}`
+	s := open(t)
+	g, topic := newHTTPGateway(t, s), createTopic(t, s, 1)
+
+	for _, c := range []struct {
+		headers []string
+		want    string
+	}{
+		{[]string{a1, a2, b1}, `"duplicate":false`},
+		{[]string{b1, a1, a2}, `"duplicate":true`},
+		{[]string{a2, a1, b1}, "key-reused"},
+	} {
+		body := `{"records":[{"value":1,"headers":[` + strings.Join(c.headers, ",") + `]}]}`
+		_, response := g.do("POST /topics/"+topic+"/partitions/0/batches", body, "Idempotency-Key", "k")
+		if !strings.Contains(response, c.want) {
+			t.Errorf("the headers %s got %s, want %s", c.headers, response, c.want)
+		}
+	}
+}
+
 func TestWebhookWithAKnownIDIsADuplicateWhateverItsBody(t *testing.T) {
 	t.Parallel()
 	const secret = "a long enough secret"

@@ -34,6 +34,10 @@ func TestEveryFieldIsCompared(t *testing.T) {
 		"header's value":       {withHeader("a", "1"), withHeader("a", "2")},
 		"added header":         {unchanged, withHeader("a", "1")},
 		"missing header":       {withHeader("a", "1"), unchanged},
+		"order within a name": {
+			func(r *batch.Record) { r.Headers = []batch.Header{{Name: "a", Value: "1"}, {Name: "a", Value: "2"}} },
+			func(r *batch.Record) { r.Headers = []batch.Header{{Name: "a", Value: "2"}, {Name: "a", Value: "1"}} },
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// The last record of a batch has the difference. The retry's JSON is always formatted differently.
@@ -67,6 +71,34 @@ func TestEveryFieldIsCompared(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A Go program that builds its headers from a map has them in another order each time.
+func TestOrderOfHeadersWithDifferentNamesIsIgnored(t *testing.T) {
+	t.Parallel()
+	withHeaders := func(headers ...batch.Header) batch.Batch {
+		record := jsonRecord("1")
+		record.Headers = headers
+		var b batch.Builder
+		b.Add(&record)
+		return b.Build()
+	}
+	a1, a2, b1 := batch.Header{Name: "a", Value: "1"}, batch.Header{Name: "a", Value: "2"}, batch.Header{Name: "b", Value: "1"}
+	stored, sent := withHeaders(a2, b1, a1), withHeaders(b1, a2, a1)
+
+	f := newFixture(t)
+	id := f.newProducerID()
+	f.mustStore(producerAppend(id, 0, 0, stored))
+	if ack, err := f.commit(producerAppend(id, 0, 0, sent)); err != nil || !ack.Duplicate {
+		t.Errorf("with a sequence: got %+v, %v; want a duplicate", ack, err)
+	}
+	f.makeOld(id, 1)
+	f.wantRepeat(producerAppend(id, 0, 0, sent), asDuplicate)
+
+	f.mustCommit(keyedUnit("k", stored))
+	if acks, err := f.Commit(t.Context(), keyedUnit("k", sent)); err != nil || !acks[0].Duplicate {
+		t.Errorf("with a key: got %+v, %v; want a duplicate", acks, err)
 	}
 }
 

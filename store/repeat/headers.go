@@ -16,8 +16,14 @@ func WithoutTraceContext(headers []batch.Header) []batch.Header {
 	})
 }
 
-// CompareHeaders returns how the headers of a retry differ from the stored ones. Their order counts.
+// CompareHeaders returns how the headers of a retry differ from the stored ones. Their order counts only among headers
+// with the same name, because a program that builds them from a map may have another order in each attempt.
 func CompareHeaders(incoming, stored []batch.Header) store.Difference {
+	if slices.Equal(incoming, stored) {
+		return store.Difference{}
+	}
+
+	incoming, stored = sortedByName(incoming), sortedByName(stored)
 	for i, h := range incoming {
 		if i < len(stored) && h == stored[i] {
 			continue
@@ -28,6 +34,10 @@ func CompareHeaders(incoming, stored []batch.Header) store.Difference {
 		return store.Difference{Headers: true, HeaderName: h.Name}
 	}
 	return store.Difference{Headers: len(stored) > len(incoming)}
+}
+
+func sortedByName(headers []batch.Header) []batch.Header {
+	return slices.SortedStableFunc(slices.Values(headers), func(a, b batch.Header) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // withoutHeaders returns a copy of a batch without its records' headers. It returns b itself if the first record has
