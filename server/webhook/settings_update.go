@@ -102,21 +102,22 @@ func (s *Service) updatePushSetting(
 			}
 		}
 
-		target, err := s.validatePush(ctx, topic, consumer, in)
+		valid, err := s.validatePush(ctx, topic, consumer, in)
 		if err != nil {
 			return nil, err
 		}
-		if !strings.EqualFold(target.Origin(), p.public.Target) {
+		if !strings.EqualFold(valid.target.Origin(), p.public.Target) {
 			if err := kept.checkHostChangeAllowed(by); err != nil {
 				return nil, err
 			}
 		}
 
-		setting, err := s.encodePushSetting(&t, consumer, in, target, p.public.Owner)
+		setting, err := s.encodePushSetting(&t, consumer, in, valid, p.public.Owner)
 		if err != nil {
 			return nil, err
 		}
-		if err := s.ruleHistory.BeginChange(ctx, settings.KeyOf(&t, consumer), new(rulesOfPush(in))); err != nil {
+		next := rulesOfPush(in, valid.deadLetterTopicID)
+		if err := s.ruleHistory.BeginChange(ctx, settings.KeyOf(&t, consumer), &next); err != nil {
 			return nil, err
 		}
 

@@ -11,15 +11,15 @@ import (
 	"github.com/oncelog/oncelog/store"
 )
 
-func rulesOfPush(p *openapi.PushRequest) rules.Rules {
-	return rules.Rules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic}
+func rulesOfPush(p *openapi.PushRequest, deadLetterTopicID string) rules.Rules {
+	return rules.Rules{Filter: p.Filter, DeadLetterTopic: p.DeadLetterTopic, DeadLetterTopicID: deadLetterTopicID}
 }
 
 // currentRules returns a consumer's filter and dead-letter topic, and whether it has a push subscription.
 func (c *settingsCache) currentRules(topicID, consumer string) (_ rules.Rules, hasPush bool) {
 	id := consumerID{topicID, consumer}
 	if p := c.getPush(id); p != nil {
-		return rulesOfPush(&p.public.Settings), true
+		return rulesOfPush(&p.public.Settings, p.public.DeadLetterTopicID), true
 	}
 	return rules.Rules{DeadLetterTopic: c.deadLetterTopic(id)}, false
 }

@@ -32,6 +32,8 @@ type Rules struct {
 	Until           int64               `json:"until"` // when these rules were replaced, in Unix milliseconds; 0 for the current rules
 	Filter          map[string][]string `json:"filter,omitzero"`
 	DeadLetterTopic string              `json:"deadLetterTopic,omitzero"`
+	// DeadLetterTopicID is the ID that the dead-letter topic had when these rules began, or empty if that is unknown.
+	DeadLetterTopicID string `json:"deadLetterTopicId,omitzero"`
 }
 
 // MatchesFilter reports whether the filter selects the record for delivery.
@@ -47,7 +49,8 @@ func (r *Rules) MatchesFilter(record *batch.Record) bool {
 
 // sameAs reports whether r and other have the same filter and dead-letter topic.
 func (r *Rules) sameAs(other *Rules) bool {
-	return maps.EqualFunc(r.Filter, other.Filter, slices.Equal) && r.DeadLetterTopic == other.DeadLetterTopic
+	return maps.EqualFunc(r.Filter, other.Filter, slices.Equal) &&
+		r.DeadLetterTopic == other.DeadLetterTopic && r.DeadLetterTopicID == other.DeadLetterTopicID
 }
 
 // hasFilterValuesNotIn reports whether r's filter contains a value that the other filter does not.
