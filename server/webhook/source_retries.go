@@ -10,7 +10,7 @@ var senderRetryPeriods = map[string]time.Duration{
 	"standard": 76 * time.Hour, // the schedule in the specification of Standard Webhooks
 	"stripe":   3 * 24 * time.Hour,
 	"shopify":  4 * time.Hour,
-	"slack":    6 * time.Minute,
+	"slack":    24 * time.Hour, // with an app's option Delayed Events, which a source cannot see; otherwise six minutes
 }
 
 // checkRetriesRecognised rejects a preset whose sender retries for longer than a Kafka cluster remembers an event. A source

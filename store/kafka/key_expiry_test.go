@@ -55,3 +55,12 @@ func TestSourceIsRefusedIfItsSenderRetriesForLongerThanKafkaRemembers(t *testing
 	}
 	newHTTPGateway(t, allowing).want("PUT"+source, stripe, 201, "stripe")
 }
+
+// Slack retries for a day if an app has turned on its delayed events.
+func TestSlackSourceNeedsKeysThatLastADay(t *testing.T) {
+	const slack = `{"preset":"slack","secrets":["example"]}`
+	put := "PUT /topics/" + createTopic(t, open(t), 1) + "/source"
+
+	newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(23*time.Hour))).want(put, slack, 422, "--kafka-allow-short-key-expiry")
+	newHTTPGateway(t, openEditingResponses(t, imitateProducerExpiry(24*time.Hour))).want(put, slack, 201, "slack")
+}
