@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/testkit"
+	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/store/storetest/testenv"
 )
 
@@ -53,6 +55,36 @@ func TestServiceTutorial(t *testing.T) {
 	if len(shown) < 8 {
 		t.Errorf("found the output of %d steps, want at least 8", len(shown))
 	}
+}
+
+func TestServiceTutorialWaitsForEveryPartition(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("usage", 2, openapi.TopicConfig{})
+	g.appendTexts("usage", "waiting")
+	commit := func(nextOffset int64) {
+		_, err := g.client.CommitPosition(t.Context(), "usage", "totals", 0, openapi.CommitRequest{NextOffset: nextOffset})
+		must(t, err)
+	}
+
+	loop := captures(`(?m)^ +(.*consumers show usage.*done)$`, testkit.Pages(t)["tutorial-service"])[0]
+	shell := exec.CommandContext(t.Context(), "bash", "-c", loop, "bash", "totals")
+	shell.Env = append(append(os.Environ(), "ONCELOG_URL="+g.url), g.env...)
+	must(t, shell.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- shell.Wait() }()
+
+	for _, state := range []string{"the consumer does not exist", "one partition has a record left"} {
+		select {
+		case err := <-ended:
+			t.Fatalf("the wait has ended with %v while %s", err, state)
+		case <-time.After(time.Second):
+			commit(0)
+		}
+	}
+
+	commit(1)
+	must(t, <-ended)
 }
 
 // usePythonClient makes python3 an interpreter that can import the checkout's client, or skips the test.
