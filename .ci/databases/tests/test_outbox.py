@@ -5,9 +5,12 @@ import os
 import re
 import subprocess
 import sys
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from unittest.mock import patch
 
+import httpx
 from guide import Case, blocks, running, shell, until
 
 
@@ -24,8 +27,8 @@ class OutboxTest(Case):
         insert = "INSERT INTO outbox (customer, event) VALUES (%s, %s)"
         self.db.cursor().executemany(insert, [(customer, str(event)) for event in events])
 
-    def publish(self, changed_lines=""):
-        [program] = blocks("The outbox", "python", self.server.url)
+    def publish(self, changed_lines="", url=None):
+        [program] = blocks("The outbox", "python", url or self.server.url)
         for line in changed_lines.splitlines():
             [old] = re.findall(rf"\b{line.split()[0]} = .*", program)
             program = program.replace(old, line)
@@ -62,6 +65,43 @@ class OutboxTest(Case):
         self.publish()
         kept = self.rows("SELECT position, refusal IS NOT NULL FROM outbox ORDER BY 1")
         self.assertEqual(kept, [(2, True), (4, True), (5, True), (6, False), (7, False)])
+
+    def test_rows_wait_through_refusals_that_do_not_blame_them(self):
+        misspelled = {"code": "malformed-request", "outcome": "not-applied", "errors": [{"pointer": "/keyFrom"}]}
+        refusals = [
+            (400, "text/plain", b"Client sent an HTTP request to an HTTPS server."),
+            (413, "text/html", b"<p>Request Entity Too Large</p>"),
+            (422, "application/problem+json", b'{"title":"Refused by a gateway","errors":{"body":["invalid"]}}'),
+            (400, "application/problem+json", json.dumps(misspelled).encode()),
+        ]
+        self.add([1])
+
+        self.publish(url=self.proxy_that_first_responds(refusals))
+
+        self.assertEqual(self.rows("SELECT refusal FROM outbox"), [(None,)])
+        self.assertEqual([record.value["event"] for record in self.log.read_topic("orders")], [1])
+
+    def proxy_that_first_responds(self, responses):
+        target = self.server.url
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_POST(self):
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                if responses:
+                    status, media, content = responses.pop(0)
+                else:
+                    passed = httpx.post(target + self.path, content=body, headers=dict(self.headers))
+                    status, media, content = passed.status_code, passed.headers["Content-Type"], passed.content
+
+                self.send_response_only(status)
+                self.send_header("Content-Type", media)
+                self.end_headers()
+                self.wfile.write(content)
+
+        proxy = self.enterContext(HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=proxy.serve_forever).start()
+        self.addCleanup(proxy.shutdown)
+        return f"http://127.0.0.1:{proxy.server_port}"
 
     def test_one_append_for_each_row(self):
         [changed_lines] = blocks("The outbox on Kafka", "python", self.server.url)
