@@ -256,6 +256,36 @@ func TestRetryAfterIsHonoured(t *testing.T) {
 	})
 }
 
+func TestOnlyTheServerCanAskForALongPause(t *testing.T) {
+	for name, test := range map[string]struct {
+		fault fault
+		want  time.Duration
+	}{
+		"a maintenance page": {fault{status: 503, retryAfter: "3600"}, 30 * time.Second},
+		"a page with a date": {fault{status: 503, retryAfter: "Fri, 01 Jan 2100 00:00:00 GMT"}, 30 * time.Second},
+		"a quota":            {fault{code: producer.CodeRateLimited, retryAfter: "90"}, 90 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(t *testing.T, w *world) {
+				w.setFaults(func(r request) fault {
+					if isFirstTry(r, 0) {
+						return test.fault
+					}
+					return fault{}
+				})
+				p := w.producer()
+
+				start := time.Now()
+				wantOffset(t, sendAll(p, 0, 1)[0], 0, false)
+				if got := time.Since(start).Truncate(time.Second); got != test.want {
+					t.Errorf("the append took %v, want %v", got, test.want)
+				}
+				closeProducer(t, p)
+			})
+		})
+	}
+}
+
 func TestBackoffGrows(t *testing.T) {
 	inWorld(t, func(t *testing.T, w *world) {
 		w.setFaults(func(r request) fault { return fault{loseRequest: r.Op == "append" && r.Try < 8} })

@@ -10,6 +10,7 @@ import shlex
 import subprocess
 import unittest
 import urllib.request
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from faults import Server
 
@@ -45,6 +46,25 @@ class ServiceTest(unittest.TestCase):
         stored = [json.loads(line) for line in self.request("GET", "/topics/usage/export.ndjson").splitlines()]
         self.assertEqual([(record["key"], record["value"]) for record in stored], [("müller", EVENT)])
         self.assertEqual(json.loads(self.request("GET", "/topics/usage/keys/m%C3%BCller-17"))["partition"], 0)
+
+    def test_retries_soon_after_a_page_that_asks_for_an_hour(self) -> None:
+        class MaintenancePage(BaseHTTPRequestHandler):
+            def do_POST(self) -> None:
+                self.rfile.read(int(self.headers["Content-Length"]))
+                self.send_response_only(503)
+                self.send_header("Retry-After", "3600")
+                self.end_headers()
+
+        self.request("PUT", "/topics/usage")
+        self.server.kill()
+        with HTTPServer(("127.0.0.1", int(self.server.listen.rpartition(":")[2])), MaintenancePage) as page:
+            service = self.start()
+            page.timeout = 300
+            page.handle_request()
+
+        self.server.start()
+
+        self.assertEqual(service.communicate(timeout=120)[0], "offset 0, duplicate false\n")
 
     def test_stops_at_a_final_error(self) -> None:
         service = self.start()
