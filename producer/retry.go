@@ -25,6 +25,8 @@ const (
 	// resolves the outcome.
 	unknown
 	// notSent means that the request never left this machine, for example because no connection could be made.
+	// A failed dial has this class behind any transport, or an outage would fail the batches of every program that
+	// merely traces its requests. Only the reported outcome allows for a transport that retries.
 	notSent
 	// retryable means that the server rejected the batch for a temporary reason, and may accept it after a
 	// backoff.
@@ -67,7 +69,7 @@ func classify(e *Error) errorClass {
 		return unknown
 	case e.Status == 0 && e.Code == CodeInvalidArgument:
 		return rejected
-	case e.Status == 0 && e.Outcome == openapi.NotApplied:
+	case e.isFailedDial, e.Status == 0 && e.Outcome == openapi.NotApplied:
 		return notSent
 	case e.Status == http.StatusRequestEntityTooLarge && e.Err == nil:
 		// A 413 counts only if the whole response arrived. The status of a truncated response proves nothing.

@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { runInNewContext } from "node:vm";
 import { Client, OncelogError } from "oncelog";
+import { unanswered } from "../src/transport/exchange.js";
 import { all, harness, projectFile, quiet, until, upTo } from "./harness.js";
 
 const { server, client, values, topic } = harness();
@@ -196,8 +197,8 @@ test("the errors of other runtimes tell whether a retry can help, and whether an
     [{ message: "Failed to fetch" }, true, "unknown"], // browsers
   ];
   for (const [members, retryable, outcome] of errors) {
-    const log = new Client(server.url, { giveUpAfter: 0, fetch: () => Promise.reject(Object.assign(new Error(), members)) });
-    await assert.rejects(log.listTopics(), { code: "unreachable", retryable, outcome, message: /^(?!.*anna)/ }, JSON.stringify(members));
+    const error = unanswered(server.url, Object.assign(new Error(), members), false);
+    await assert.rejects(Promise.reject(error), { code: "unreachable", retryable, outcome, message: /^(?!.*anna)/ }, JSON.stringify(members));
   }
   await assert.rejects(new Client("ftp://127.0.0.1", mustNotRetry).listTopics(), { retryable: false });
   await assert.rejects(new Client(server.url, { ...mustNotRetry, fetch: {} as typeof fetch }).listTopics(), /no function fetch/);

@@ -106,6 +106,7 @@ for (const [status, retryable] of [[403, true], [407, false], [503, true]] as co
 
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { env });
 
-    assert.equal(stdout, `true ${retryable} not-applied\n`.repeat(2));
+    // The client cannot see whether a proxy agent has tried before.
+    assert.equal(stdout, `true ${retryable} ${retryable ? "unknown" : "not-applied"}\n`.repeat(2));
   });
 }
