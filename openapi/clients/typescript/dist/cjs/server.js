@@ -57,6 +57,8 @@ const gap = "out-of-order-sequence";
 const rulesOutCopies = ({ code, retryable, status }) => code === gap || (!retryable && ![0, 401, 403].includes(status));
 /** Tells whether the server has forgotten a producer, and cannot say what that has stored. */
 const isForgotten = ({ code, problem }) => code === "producer-expired" && typeof problem?.lastSeq !== "number";
+/** A maintenance page often announces an hour in Retry-After, although the server is back within seconds. */
+const maxForeignRetryAfterMs = 30_000;
 /** Sends requests, with retries. */
 class Server {
     uplink;
@@ -105,7 +107,11 @@ class Server {
      * needs its own request.
      */
     get dependsOnCaller() {
-        if (this.#options.fetch || this.#tokens || (0, global_fetch_js_1.kindOfGlobalFetch)() === "replaced")
+        return this.#tokens !== undefined || this.#usesProgramsTransport;
+    }
+    /** Tells whether requests pass through a fetch or a dispatcher that is not the runtime's own. */
+    get #usesProgramsTransport() {
+        if (this.#options.fetch || (0, global_fetch_js_1.kindOfGlobalFetch)() === "replaced")
             return true;
         const dispatcher = (0, dispatch_js_1.dispatcherBehindFetch)();
         return dispatcher !== undefined && !(0, plain_dispatcher_js_1.isPlainDispatcher)(dispatcher);
@@ -144,7 +150,7 @@ class Server {
             return { answer: await (request.isLimited ? this.#writeLimit.run(request.signal, carry) : carry()) };
         }
         catch (error) {
-            return { error, retryAfterMs };
+            return { error, retryAfterMs: (0, errors_js_1.hasCode)(error, "foreign-answer") ? Math.min(retryAfterMs, maxForeignRetryAfterMs) : retryAfterMs };
         }
     }
     /** Sends a request and retries it until the deadline. If the caller has made the `first` attempt, it goes on from there. */
@@ -152,6 +158,9 @@ class Server {
         let maybeApplied = request.mayBeStored ?? false;
         // After a retryable refusal of an upload, the server may still accept a copy of the request that a proxy has made.
         let copyMayLand = false;
+        // A program's transport may have sent the request before it failed to connect. That must not hide a refusal from which the
+        // caller recovers, such as that of a forgotten producer, or an outage would fail the records of every such program.
+        let transportMayHaveSent = false;
         let retries = 0;
         try {
             for (let attempt = first;; attempt = undefined) {
@@ -162,14 +171,17 @@ class Server {
                 (0, abort_js_1.throwIfAborted)(request.signal);
                 if (!(error instanceof errors_js_1.OncelogError))
                     throw error;
-                maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !(0, exports.blamesARecord)(error);
+                if (exchange_js_1.doubtfulConnectionFailures.has(error))
+                    transportMayHaveSent = true;
+                else
+                    maybeApplied = (maybeApplied || error.outcome !== "not-applied") && !(0, exports.blamesARecord)(error);
                 if (request.upload && error.retryable && error.status !== 0)
                     copyMayLand = true;
                 const delay = Math.max((0, exports.retryDelayMs)(retries), retryAfterMs);
                 const isBeyondQuota = request.optional && error.code === "rate-limited";
                 if (!error.retryable || error.code === gap || isBeyondQuota || (0, deadline_js_1.givesUp)(request.deadline, performance.now() + delay, error)) {
                     const copyMayBeStored = copyMayLand && (!rulesOutCopies(error) || (request.retryAges?.length && isForgotten(error)));
-                    if (maybeApplied || copyMayBeStored)
+                    if (maybeApplied || copyMayBeStored || (transportMayHaveSent && !rulesOutCopies(error)))
                         error.outcome = "unknown";
                     throw error;
                 }
@@ -223,7 +235,7 @@ class Server {
         catch (error) {
             if (closesConnection)
                 this.#isMisdirected = false; // a fetch that refuses the header must not fail forever
-            throw (0, exchange_js_1.unanswered)(this.#url, error);
+            throw (0, exchange_js_1.unanswered)(this.#url, error, this.#usesProgramsTransport);
         }
     }
 }

@@ -75,13 +75,17 @@ const permanentFailures = [
 ];
 /** Matches the errors with which runtimes report that they could not connect, directly or through a proxy's tunnel. */
 const connectionFailures = /when HTTP Tunneling|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
+/** The failures to connect whose outcome is unknown only because a program's own transport may have tried before. */
+export const doubtfulConnectionFailures = new WeakSet();
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export const isFromNextJs = (error) => typeof Object(error).digest === "string";
 /**
  * Converts what fetch has thrown into an "unreachable" error for the server at the URL `base`. The result says whether a retry can
  * help, and whether the request may have reached the server.
+ *
+ * If the transport `mayHaveRetried`, as a program's own can, a failed connection says nothing about its earlier attempts.
  */
-export function unanswered(base, error) {
+export function unanswered(base, error, mayHaveRetried) {
     const thrown = Object(error);
     if (isFromNextJs(error))
         return error;
@@ -93,6 +97,10 @@ export function unanswered(base, error) {
     // could match by chance.
     const signs = `${thrown.name} ${thrown.code} ${cause?.code} ${reason.replace(/\w+:\/\/\S*/g, "")}`;
     const retryable = !permanentFailures.some((pattern) => pattern.test(signs));
-    const outcome = !retryable || connectionFailures.test(signs) ? "not-applied" : "unknown";
-    return new OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
+    const hasFailedToConnect = connectionFailures.test(signs);
+    const outcome = !retryable || (hasFailedToConnect && !mayHaveRetried) ? "not-applied" : "unknown";
+    const failure = new OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
+    if (hasFailedToConnect && outcome === "unknown")
+        doubtfulConnectionFailures.add(failure);
+    return failure;
 }

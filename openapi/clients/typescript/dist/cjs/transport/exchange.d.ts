@@ -1,3 +1,4 @@
+import { OncelogError } from "../errors.js";
 /** A request times out if the server sends nothing for this long. */
 export declare const silenceMs = 30000;
 export type Init = RequestInit & {
@@ -20,10 +21,14 @@ export type Exchanged = {
 export declare function exchange(send: typeof fetch, url: string, init: Init, { extraMs, signal }: ExchangeOptions): Promise<Exchanged>;
 /** True in a page and in its workers, but not on a server that imitates a page in order to render it. */
 export declare const usesBrowserFetch: () => boolean;
+/** The failures to connect whose outcome is unknown only because a program's own transport may have tried before. */
+export declare const doubtfulConnectionFailures: WeakSet<OncelogError>;
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 export declare const isFromNextJs: (error: unknown) => boolean;
 /**
  * Converts what fetch has thrown into an "unreachable" error for the server at the URL `base`. The result says whether a retry can
  * help, and whether the request may have reached the server.
+ *
+ * If the transport `mayHaveRetried`, as a program's own can, a failed connection says nothing about its earlier attempts.
  */
-export declare function unanswered(base: string, error: unknown): unknown;
+export declare function unanswered(base: string, error: unknown, mayHaveRetried: boolean): unknown;

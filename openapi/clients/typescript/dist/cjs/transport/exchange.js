@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.isFromNextJs = exports.usesBrowserFetch = exports.silenceMs = void 0;
+exports.isFromNextJs = exports.doubtfulConnectionFailures = exports.usesBrowserFetch = exports.silenceMs = void 0;
 exports.exchange = exchange;
 exports.unanswered = unanswered;
 // Makes one HTTP request with the fetch of any runtime, and classifies its failure.
@@ -81,14 +81,18 @@ const permanentFailures = [
 ];
 /** Matches the errors with which runtimes report that they could not connect, directly or through a proxy's tunnel. */
 const connectionFailures = /when HTTP Tunneling|ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT|connect E(HOST|NET)UNREACH|ConnectionRefused|FailedToOpenSocket|tcp connect error|dns error/;
+/** The failures to connect whose outcome is unknown only because a program's own transport may have tried before. */
+exports.doubtfulConnectionFailures = new WeakSet();
 /** Recognises the error with which Next.js stops prerendering a page. The client must rethrow it unchanged. */
 const isFromNextJs = (error) => typeof Object(error).digest === "string";
 exports.isFromNextJs = isFromNextJs;
 /**
  * Converts what fetch has thrown into an "unreachable" error for the server at the URL `base`. The result says whether a retry can
  * help, and whether the request may have reached the server.
+ *
+ * If the transport `mayHaveRetried`, as a program's own can, a failed connection says nothing about its earlier attempts.
  */
-function unanswered(base, error) {
+function unanswered(base, error, mayHaveRetried) {
     const thrown = Object(error);
     if ((0, exports.isFromNextJs)(error))
         return error;
@@ -100,6 +104,10 @@ function unanswered(base, error) {
     // could match by chance.
     const signs = `${thrown.name} ${thrown.code} ${cause?.code} ${reason.replace(/\w+:\/\/\S*/g, "")}`;
     const retryable = !permanentFailures.some((pattern) => pattern.test(signs));
-    const outcome = !retryable || connectionFailures.test(signs) ? "not-applied" : "unknown";
-    return new errors_js_1.OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
+    const hasFailedToConnect = connectionFailures.test(signs);
+    const outcome = !retryable || (hasFailedToConnect && !mayHaveRetried) ? "not-applied" : "unknown";
+    const failure = new errors_js_1.OncelogError({ code: "unreachable", detail: `no answer from ${base}: ${reason}`, outcome, retryable });
+    if (hasFailedToConnect && outcome === "unknown")
+        exports.doubtfulConnectionFailures.add(failure);
+    return failure;
 }
