@@ -45,13 +45,14 @@ class UwsgiTest(Case):
         self.topic()
         (self.folder / "web.py").write_text(APPLICATION)
         listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
-        self.port = listener.getsockname()[1]
+        self.port, descriptor = listener.getsockname()[1], listener.fileno()
 
-        command = [sys.executable, "-c", "import pyuwsgi, sys; pyuwsgi.run(sys.argv[1:])", "--die-on-term", "--need-app"]
-        command += ["--http-socket", f"fd://{listener.fileno()}", "--wsgi-file", "web.py", "--logto", "output", *flags]
+        command = [sys.executable, "-c", "import pyuwsgi, sys; pyuwsgi.run(sys.argv[1:])", "--die-on-term"]
+        command += ["--http-socket", f"fd://{descriptor}", "--wsgi-file", "web.py", "--need-app", "--logto", "output"]
+        command += flags
         variables = os.environ | {"URL": self.server.url, "WHILE_LOADING": while_loading}
         self.uwsgi = subprocess.Popen(
-            command, cwd=self.folder, env=variables, stderr=subprocess.DEVNULL, pass_fds=[listener.fileno()], process_group=0
+            command, cwd=self.folder, env=variables, stderr=subprocess.DEVNULL, pass_fds=[descriptor], process_group=0
         )
         self.addCleanup(self.kill)
 
@@ -115,7 +116,8 @@ class UwsgiTest(Case):
         self.start("--master")
         self.send(0)
 
-        self.request("pid = os.fork() or time.sleep(600); time.sleep(0.2); os.kill(pid, signal.SIGTERM); os.waitpid(pid, 0)")
+        fork = "child = os.fork() or time.sleep(600)"
+        self.request(f"{fork}; time.sleep(0.2); os.kill(child, signal.SIGTERM); os.waitpid(child, 0)")
         self.send(1)  # this would wait for its record if the worker were stopping
         self.begin_slow_request()
         self.stop()
