@@ -49,6 +49,9 @@ func (g *openGap) advanceResend(epoch, nextSeq int64) (hasChanged bool) {
 		g.Over = true
 	case isNewEpoch:
 		hasChanged = !g.Continued || g.Hidden
+		if continuesSequences && g.resumeAt(nextSeq) {
+			hasChanged = true
+		}
 		g.Continued, g.Hidden = true, false
 		return hasChanged
 	case nextSeq > g.ExpectedSeq:

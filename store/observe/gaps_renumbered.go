@@ -36,6 +36,16 @@ func (g *openGap) mayBeRenumberedIn(epoch int64) bool {
 	return g.Refused != nil && epoch > g.Refused.Epoch
 }
 
+// resumeAt takes note that a named producer has stored the sequences below nextSeq under a higher epoch.
+func (g *openGap) resumeAt(nextSeq int64) (hasChanged bool) {
+	if nextSeq <= max(g.ExpectedSeq, g.ResumedEnd) {
+		return false
+	}
+
+	g.ResumedEnd, g.Continued, g.HasNewEpoch = nextSeq, true, true
+	return true
+}
+
 // isRenumberedBy reports whether a stored batch has given the refused record's number to another record.
 //
 // Other records are mistaken for the missing ones if the producer keeps its epoch, continues through another gateway,

@@ -179,3 +179,30 @@ func TestPageShowsTheGapsOfTwoEpochs(t *testing.T) {
 		p.waitForText(".gap-sentence", gap)
 	}
 }
+
+// claimImporter claims the name importer, and returns its producer for the topic orders, with the new epoch.
+func claimImporter(t *testing.T, g *serverProcess) (s *manualProducer, epoch int64) {
+	t.Helper()
+	claim, err := g.client.ClaimProducer(t.Context(), "importer")
+	must(t, err)
+	return &manualProducer{g: g, topic: "orders", pid: claim.PID}, *claim.Epoch
+}
+
+func TestPageCallsNoStoredSequenceOfANamedProducerMissing(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	s, epoch := claimImporter(t, g)
+	s.mustSend(epoch, 0, `0`, `1`)
+	_, err := s.send(epoch, 4, `4`)
+	wantErrorCode(t, err, producer.CodeOutOfOrderSequence)
+	s, epoch = claimImporter(t, g)
+	s.mustSend(epoch, 2, `2`, `3`)
+
+	p := openPage(t, g)
+	p.waitForText(".urgent", "sequence 4 is missing.")
+	p.waitForText(".urgent", "has stored sequences 2 to 3 under a new epoch")
+	p.checkAppearance("named-gap")
+
+	s.mustSend(epoch, 4, `4`)
+	p.waitForMainText("The gap is now closed.")
+}
