@@ -3,6 +3,7 @@ package endtoend
 import (
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -181,4 +182,35 @@ func TestPageShowsOnlyWhatIsWrongWithASearch(t *testing.T) {
 	p.search("order")
 	p.wantSearchResults("1 match in 1 record.", "p0 #0")
 	p.waitForMainText("Export all matches")
+}
+
+func TestPageContinuesASearchOnlyUpToItsOriginalEnd(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendEvents("orders", 150)
+	p := openPage(t, g)
+	p.visit("#/topics/orders/0?q=invoice", "orders/0 – oncelog")
+	p.waitForText("#search-progress", summaryForStore("Stopped: 100 matches in 100 of 150 records."))
+
+	g.appendEvents("orders", 30)
+	p.clickButton("main", "Continue")
+
+	p.waitForText("#search-progress", summaryForStore("150 matches in 150 records."))
+}
+
+func TestPageCountsNoErasedRecordsInAPausedSearch(t *testing.T) {
+	skipPageTestOnKafka(t, "erases no records")
+	g := newPageServer(t)
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendTexts("orders", slices.Repeat([]string{"other", "note"}, 150)...)
+	erase := func(offset string) { g.oncelog("topic", "erase", "orders", "--partition", "0", "--offset", offset) }
+	erase("0")
+	erase("2")
+	p := openPage(t, g)
+
+	p.visit("#/topics/orders/0?q=note", "orders/0 – oncelog")
+	p.waitForText("#search-progress", "Stopped: 100 matches in 199 of 298 records.")
+
+	erase("1")
+	p.waitForText("#search-progress", "Stopped: 99 matches in 198 of 297 records.")
 }

@@ -68,14 +68,16 @@ export async function call(method, url, body, signal) {
 }
 
 /**
- * Reads a page of records, and returns it with its cursor. A partition's read has the cursor only in a header.
+ * Reads a page of records, and returns it with its cursor and, for a search, the number of searched records. A
+ * partition's read has both only in headers.
  * @param {string} url
  * @param {AbortSignal} signal
  * @returns {Promise<any>}
  */
 export async function getRecords(url, signal) {
   const response = await send("GET", url, undefined, signal);
-  return { cursor: response.headers.get("Next-Cursor") ?? undefined, ...jsonOf("GET", response) };
+  const searched = response.headers.get("Searched-Records");
+  return { cursor: response.headers.get("Next-Cursor") ?? undefined, searched: searched === null ? undefined : Number(searched), ...jsonOf("GET", response) };
 }
 
 /**

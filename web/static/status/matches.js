@@ -5,10 +5,11 @@
 /** @import { Deletions } from "./deletions.js" */
 /** @import { Part } from "./search.js" */
 /** @typedef {components["schemas"]["TopicRecord"]} Match */
-/** @typedef {{partition: number, first: number, next: number, end: number, records: number, unread: number}} Stretch
- *   the offsets to search, how far the search is, how many of them have a record, and how many the server has not let it read */
+/** @typedef {{partition: number, first: number, next: number, end: number, records: number, searched: number, unread: number}} Stretch
+ *   the offsets to search, how far the search is, how many of them have a record, how many records it has searched, and
+ *   how many offsets the server has not let it read */
 
-import { get, Problem, path, query } from "./api.js";
+import { get, getRecords, Problem, path, query } from "./api.js";
 import { isTextOnly } from "./conditions.js";
 import { readPartitions, recordCount } from "./deletions.js";
 import { h, replace, setText } from "./dom.js";
@@ -63,7 +64,8 @@ export function matches(topic, partition, selection, deletions, { onMatches, onM
   function showProgress() {
     const sum = (/** @type {(s: Stretch) => number} */ of) => (stretches ?? []).reduce((n, s) => n + of(s), 0);
     const remaining = (/** @type {Stretch} */ s) => Math.min(s.records, deletions.mostRecordsBelow(s.partition, s.end));
-    const [searched, total] = [sum((s) => Math.min(s.next - s.first, remaining(s))), sum(remaining)];
+    const passed = (/** @type {Stretch} */ s) => (unit === "offset" || s.next >= s.end ? s.next - s.first : s.searched);
+    const [searched, total] = [sum((s) => Math.min(passed(s), remaining(s))), sum(remaining)];
     const done = isDone();
 
     setText(words, summary(searched - sum((s) => s.unread), total, done));
@@ -130,7 +132,9 @@ export function matches(topic, partition, selection, deletions, { onMatches, onM
       }
 
       for (const stretch of stretches ?? []) {
-        stretch.records -= found.filter((r) => r.partition === stretch.partition && deleted.has(r)).length;
+        const gone = found.filter((r) => r.partition === stretch.partition && deleted.has(r)).length;
+        stretch.records -= gone;
+        stretch.searched -= gone;
       }
       found = found.filter((r) => !deleted.has(r));
       show();
@@ -175,7 +179,7 @@ function mistakeIn(error) {
 async function stretchesOf(topic, partition, selection, signal) {
   /** @type {components["schemas"]["Partition"][]} */
   const all = partition === undefined ? await readPartitions(topic, signal) : [await get(path`/topics/${topic}/partitions/${partition}`, signal)];
-  const stretches = all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, records: recordCount(p), unread: 0 }));
+  const stretches = all.map((p) => ({ partition: p.partition, first: p.earliestOffset, next: p.earliestOffset, end: p.nextOffset, records: recordCount(p), searched: 0, unread: 0 }));
 
   // Only the server knows whether a search is valid, so it must get one read even if there is nothing to search.
   if (stretches.every((s) => s.next >= s.end)) {
@@ -197,9 +201,9 @@ async function readOn(topic, stretch, { from, ...conditions }, limit, signal) {
   const { partition, first, next, end } = stretch;
   const read = (/** @type {object} */ start) => (
     // JSON.parse would round large numbers in values, so they come in base64.
-    get(path`/topics/${topic}/partitions/${partition}/records` + query({ ...start, ...conditions, limit, values: "base64" }), signal));
+    getRecords(path`/topics/${topic}/partitions/${partition}/records` + query({ ...start, ...conditions, limit, values: "base64" }), signal));
   const start = from === undefined || next > first ? { offset: next } : /^\d+$/.test(from) ? { offset: from } : { from };
-  /** @type {components["schemas"]["RecordList"]} */
+  /** @type {components["schemas"]["RecordList"] & {searched?: number}} */
   const page = await read(start).catch((error) => {
     if (error instanceof Problem && error.code === "records-trimmed") { // retention has overtaken the search
       return read({ offset: "earliest" });
@@ -209,5 +213,8 @@ async function readOn(topic, stretch, { from, ...conditions }, limit, signal) {
   // On Kafka, an open transaction can end a read early. Asking again would repeat the request without a pause.
   stretch.unread = page.nextOffset > next ? 0 : end - next;
   stretch.next = page.nextOffset > next ? Math.min(page.nextOffset, end) : end;
-  return page.records.map((r) => ({ ...r, partition }));
+  stretch.searched += page.searched ?? page.records.length; // without a filter, every record matches
+
+  // The server also returns the records that were appended after the search began.
+  return page.records.filter((r) => r.offset < end).map((r) => ({ ...r, partition }));
 }
