@@ -8,6 +8,7 @@ import (
 
 	"github.com/oncelog/oncelog/openapi"
 	"github.com/oncelog/oncelog/server/webhook/internal/pages"
+	"github.com/oncelog/oncelog/server/webhook/push"
 	"github.com/oncelog/oncelog/store"
 	"github.com/oncelog/oncelog/store/offsets"
 )
@@ -31,7 +32,7 @@ type blockingRecordSearch struct {
 
 // findBlockingRecords explains why consumers have not processed the traced record yet. For each waiting
 // consumer, it sets the Behind field to the offset of the earliest unprocessed record with the same key. The
-// field is only a hint, so it stays unset if a read fails.
+// field is only a hint, so it stays unset if a read fails. It also sets ParentBlockedBy.
 //
 // The reads reuse the buffer that holds trace.record, so the caller must not use that record afterwards.
 func (s *Service) findBlockingRecords(
@@ -45,6 +46,7 @@ func (s *Service) findBlockingRecords(
 	for i := range shown {
 		if shown[i].State == openapi.StoryWaiting && !shown[i].Filtered {
 			waiting = append(waiting, i)
+			shown[i].ParentBlockedBy = s.findFailureInParent(trace, &consumers[i])
 		}
 	}
 	if len(waiting) == 0 || trace.record.Key == nil {
@@ -109,14 +111,39 @@ func (s *blockingRecordSearch) findBlockingOffset(at *store.ConsumerPosition, p 
 // findFailureThatBlocksPush returns the offset of an earlier record that a push keeps retrying, if that holds up all
 // later records of the traced record's partition. It returns nil otherwise, and for a consumer that is no push.
 func (s *Service) findFailureThatBlocksPush(trace *deliveryStory, id consumerID) *int64 {
+	f := s.findFailureBefore(trace, id, trace.position.Partition, trace.position.Offset)
+	if f == nil || !f.BlocksPartition() {
+		return nil
+	}
+	return &f.Offset
+}
+
+// findFailureInParent returns the offset of a record that a push keeps retrying, if the traced record is in an added
+// partition that waits for it. It returns nil otherwise.
+func (s *Service) findFailureInParent(trace *deliveryStory, c *tracedConsumer) *int64 {
+	wait := c.position.WaitsFor
+	if wait.IsZero() {
+		return nil
+	}
+
+	f := s.findFailureBefore(trace, consumerID{trace.topic.ID, c.name}, wait.Parent, wait.Before)
+	if f == nil {
+		return nil
+	}
+	return &f.Offset
+}
+
+// findFailureBefore returns the first record of a partition that a running push keeps retrying, or nil if there is none
+// before an offset.
+func (s *Service) findFailureBefore(trace *deliveryStory, id consumerID, partition int, offset int64) *push.Failure {
 	w := s.getWorker(id)
 	if w == nil || trace.settings.getPauseState(id).reason(&trace.topic) != "" {
 		return nil
 	}
 
-	activity := w.Activity()[trace.position.Partition]
-	if activity.Failing == 0 || !activity.Lowest.BlocksPartition() || activity.Lowest.Offset >= trace.position.Offset {
+	activity := w.Activity()[partition]
+	if activity.Failing == 0 || activity.Lowest.Offset >= offset {
 		return nil
 	}
-	return &activity.Lowest.Offset
+	return &activity.Lowest
 }

@@ -21,10 +21,12 @@ const shortName = (member) => (member.length > longestName ? `${member.slice(0, 
 
 function leasedTo({ holder, waitsFor }, isPushed) {
   if (waitsFor !== undefined) {
-    return `waits until partition ${waitsFor.partition} reaches offset ${count(waitsFor.offset)}`;
+    return "–";
   }
   return isPushed ? "a push" : shortName(holder ?? "no worker");
 }
+
+const describeWait = ({ waitsFor }) => (waitsFor === undefined ? "" : `waits until partition ${waitsFor.partition} reaches offset ${count(waitsFor.offset)}`);
 
 // A push or a worker holds a partition only while it has records, so a consumer without holders may be in good health.
 function readBy(c) {
@@ -172,6 +174,7 @@ export function consumer(topic, name) {
     columns: [
       { id: "partition", name: "Partition", text: (p) => `${p.partition}`, to: (p) => ["topics", topic, p.partition] },
       { id: "holder", name: "Leased to", text: (p) => leasedTo(p, pushed) },
+      { id: "wait", name: "State", text: describeWait, optional: true },
       { id: "expires", name: "Lease expires", text: (p) => (p.expiresAt === null ? "–" : until(p.expiresAt)), wide: true },
       { id: "next", name: "Next offset", by: (p) => p.nextOffset, text: (p) => count(p.nextOffset) },
       { id: "lag", name: "Lag", by: (p) => p.lag, text: (p) => count(p.lag) },
@@ -230,7 +233,7 @@ export function consumer(topic, name) {
         given.show(open, { isAdmin: admin, isPushed: pushed, isPaused: sending.paused === true, attempts });
       }
       listsRecords = attempts.length > 0 || !given.element.hidden;
-      await sender.load(sending, typeof open === "string" ? null : open, signal);
+      await sender.load(sending, typeof open === "string" ? null : open, about.partitions, signal);
     },
   }, notes, foreign, finished, given.element, sender.element, positions);
   return {

@@ -141,3 +141,17 @@ export function parseTime(text) {
 export function range(first, last) {
   return first === last ? count(first) : `${count(first)}–${count(last)}`;
 }
+
+const andList = new Intl.ListFormat("en-GB");
+const maxNamedPartitions = 5;
+
+/**
+ * Names some partitions: "partition 2", or "partitions 1, 2 and 3". It only counts the end of a long list.
+ * @param {number[]} numbers
+ * @returns {string}
+ */
+export function namePartitions(numbers) {
+  const unnamed = numbers.length - maxNamedPartitions;
+  const names = unnamed > 1 ? [...numbers.slice(0, maxNamedPartitions), `${count(unnamed)} more`] : numbers;
+  return `${numbers.length === 1 ? "partition" : "partitions"} ${andList.format(names.map(String))}`;
+}

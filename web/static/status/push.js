@@ -4,6 +4,7 @@
 /** @import { Deletions } from "./deletions.js" */
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
+/** @typedef {components["schemas"]["ConsumerPosition"]} Position */
 /** @typedef {{open: number, complete: boolean}} Letters */
 /** @typedef {{code: string, level: string, sentence: string, advice: string, topic?: string, consumer?: string, partition?: number, times?: number, cause?: string}} Finding */
 /** @typedef {{id: string, text: string, finding?: Finding, record?: {partition: number, offset: number}}} Obstacle */
@@ -11,7 +12,7 @@
 import { call, path } from "./api.js";
 import { aboutTarget } from "./delivery.js";
 import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
-import { count, counted, duration, moment, position, until } from "./format.js";
+import { count, counted, duration, moment, namePartitions, position, until } from "./format.js";
 import { labeller } from "./labels.js";
 import { needsScope } from "./permissions.js";
 import { singlePress } from "./press.js";
@@ -32,7 +33,8 @@ const attemptKey = (/** @type {components["schemas"]["PushAttempt"]} */ a) => `$
  * @param {() => void} refresh loads the view again, and drops the answers that are under way
  * @returns {{
  *   element: HTMLElement, read: (signal: AbortSignal) => Promise<Push | "none" | "forbidden">,
- *   load: (now: Push | "none" | "forbidden", letters: Letters | null, signal: AbortSignal) => Promise<void>, show: (findings: Finding[]) => void,
+ *   load: (now: Push | "none" | "forbidden", letters: Letters | null, positions: Position[], signal: AbortSignal) => Promise<void>,
+ *   show: (findings: Finding[]) => void,
  * }}
  */
 export function push(topic, consumer, deletions, refresh) {
@@ -77,7 +79,7 @@ export function push(topic, consumer, deletions, refresh) {
     show(own) {
       findings = own;
     },
-    async load(now, letters, signal) {
+    async load(now, letters, positions, signal) {
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
       section.hidden = typeof now === "string";
@@ -94,7 +96,7 @@ export function push(topic, consumer, deletions, refresh) {
       setAttribute(state, "class", `tag ${concern || late ? "wait" : "good"}`);
       setText(pause, paused ? "Resume" : "Pause");
       retry.hidden = paused || !failing;
-      showNotes(obstacles(now, findings), (/** @type {Obstacle} */ o) => o.id);
+      showNotes(obstacles(now, findings, positions), (/** @type {Obstacle} */ o) => o.id);
       setText(target, now.target);
       const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.map((text) => JSON.stringify(text)).join(" or ")}`);
       const skips = places.length === 0 ? "" : `The push skips a record unless ${places.join(", and ")}.`;
@@ -162,9 +164,10 @@ export function obstacleNote(topic) {
  * Says what holds a push up.
  * @param {Push} now
  * @param {Finding[]} findings those about this push
+ * @param {Position[]} positions
  * @returns {Obstacle[]}
  */
-function obstacles(now, findings) {
+function obstacles(now, findings, positions) {
   const isCurrent = (/** @type {Finding} */ f) => now.paused || f.code !== "push-left-paused"; // findings are a few seconds old
   const others = findings.filter((f) => f.partition === undefined && isCurrent(f)).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
@@ -179,7 +182,7 @@ function obstacles(now, findings) {
   const failing = now.partitions.filter((p) => p.failures > 0);
   const lines = failing.slice(0, shownPartitions).map((p) => ({
     id: `partition ${p.partition}`, record: p.lastFailure ?? { partition: p.partition, offset: p.nextOffset },
-    text: describeFailure(p, now.concurrency), finding: findings.find((f) => f.partition === p.partition),
+    text: describeFailure(p, now.concurrency, positions), finding: findings.find((f) => f.partition === p.partition),
   }));
   const rest = failing.length - lines.length;
   return [...lines, ...(rest > 0 ? [{ id: "rest", text: `Records are failing in ${counted(rest, "more partition")}.` }] : []), ...others];
@@ -189,16 +192,20 @@ function obstacles(now, findings) {
  * Says which record of a partition fails, how, and what it holds up.
  * @param {Push["partitions"][number]} p
  * @param {number} concurrency
+ * @param {Position[]} positions
  * @returns {string}
  */
-function describeFailure(p, concurrency) {
+function describeFailure(p, concurrency, positions) {
   const last = p.lastFailure;
-  const record = `Offset ${count(last?.offset ?? p.nextOffset)}`;
+  const offset = last?.offset ?? p.nextOffset;
+  const record = `Offset ${count(offset)}`;
+  const heldUp = positions.filter(({ waitsFor }) => waitsFor?.partition === p.partition && offset < waitsFor.offset).map((added) => added.partition);
   return [
     concurrency > 1 ? `${record} of partition ${p.partition} is failing.` : `${record} blocks partition ${p.partition}, where ${counted(p.lag, "record is waiting", "records are waiting")}.`,
     last?.key !== undefined && `Its key is ${JSON.stringify(last.key)}.`,
     `It has failed ${p.failures === 1 ? "once" : `${count(p.failures)} times`}${last ? `, most recently at ${moment(last.at)} (${outcome(last)})` : ""}.`,
     `Next attempt: ${until(p.retryAt)}.`,
+    heldUp.length > 0 && `It also holds up all records in the added ${namePartitions(heldUp)}, whatever their keys.`,
     p.failing > 1 && `${counted(p.failing - 1, "more record is", "more records are")} failing in this partition.`,
   ].filter(Boolean).join(" ");
 }

@@ -98,12 +98,13 @@ export function story(topic, position, name, changed) {
         setText(sentence, says.sentence);
         isDeadLetter = now.state === "dead-letter";
 
-        const { behind, blockedBy, retriedTo, waitsFor } = now;
-        const relations = JSON.stringify([behind, blockedBy, retriedTo, waitsFor]);
+        const { behind, blockedBy, parentBlockedBy, retriedTo, waitsFor } = now;
+        const relations = JSON.stringify([behind, blockedBy, parentBlockedBy, retriedTo, waitsFor]);
         if (linked !== relations) {
           linked = relations;
           replace(related,
             waitsFor !== undefined && ` Its partition was added to the topic, and waits until partition ${waitsFor.partition} reaches offset ${count(waitsFor.offset)}, to keep each key in order.`,
+            parentBlockedBy !== undefined && [" That partition is held up by ", storyLink(parentBlockedBy, waitsFor?.partition), ", which keeps failing."],
             behind !== undefined && [" It is waiting behind ", storyLink(behind), ", which has the same key."],
             blockedBy !== undefined && [" The push is blocked by ", storyLink(blockedBy), ", which keeps failing."],
             retriedTo !== undefined && [" It was copied to the retry topic ", link(h("code", null, retriedTo), "topics", retriedTo), ", which shows whether a worker has processed it."]);
@@ -122,8 +123,8 @@ export function story(topic, position, name, changed) {
     };
   }
 
-  function storyLink(/** @type {number} */ otherOffset) {
-    return link(`offset ${count(otherOffset)}`, "story", topic, partition, otherOffset);
+  function storyLink(/** @type {number} */ otherOffset, otherPartition = partition) {
+    return link(`offset ${count(otherOffset)}`, "story", topic, otherPartition, otherOffset);
   }
 
   async function erase() {

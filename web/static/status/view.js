@@ -194,7 +194,8 @@ const pageSize = 100; // rows
  *
  * Each column has an id and a name, and either text(row) or node(row), which is called once per
  * row. Numeric columns have by(row) for sorting. to(row) makes the text a link to a view. wide
- * columns are hidden on small screens, fixed ones cannot be sorted. tag(row) gives {text, tone} for
+ * columns are hidden on small screens, fixed ones cannot be sorted. A table can have one optional
+ * column, which is hidden while it is empty. tag(row) gives {text, tone} for
  * a tag after a link, or null. With cards, small screens show each row as a card instead. Rows for
  * which failed(row) is true stand out. A browser does not translate the cells of verbatim columns. notes
  * explain columns, and are hidden with an empty table. A note on wide columns needs the class wide.
@@ -263,7 +264,7 @@ export function table({ name, columns, key, empty, sort, ask, search, cards = fa
   }
 
   function classOf(c, i) {
-    return [c.by && i > 0 && "num", c.wide && "wide"].filter(Boolean).join(" ") || null;
+    return [c.by && i > 0 && "num", c.wide && "wide", c.optional && "optional"].filter(Boolean).join(" ") || null;
   }
 
   function sortBy(c) {

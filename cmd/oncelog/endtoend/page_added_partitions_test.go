@@ -1,0 +1,38 @@
+package endtoend
+
+import (
+	"testing"
+
+	"github.com/oncelog/oncelog/openapi"
+)
+
+func TestPageSaysThatAddedPartitionsWaitForAFailingRecord(t *testing.T) {
+	skipPageTestOnKafka(t, "holds no added partition back")
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.appendEvents("orders", 20)
+	g.putPush("orders", "shop", openapi.PushRequest{URL: respondingPushTarget(t, 0, notFoundForCus7), Concurrency: new(8)})
+	g.oncelog("topic", "update", "orders", "--partitions", "4")
+	g.appendRecords("orders", 1, jsonRecord("anna", "1"))
+	g.appendRecords("orders", 3, jsonRecord("ben", "2"))
+
+	p := openPage(t, g)
+	p.visit("#/consumers/orders/shop", "shop – oncelog")
+	p.waitForText("#push-obstacles", "It also holds up all records in the added partitions 1 and 3")
+	p.waitForText(`[aria-label="partitions"] [data-label="State"]:not(:empty)`, "waits until partition 0 reaches offset 20")
+	p.waitUntil(`![...document.querySelectorAll('[data-label="Leased to"]')].some((e) => e.textContent.includes("waits"))`)
+	p.checkAppearance("push-holds-added-partitions")
+
+	p.visit("#/story/orders/3/0", "Story of offset 0 – oncelog")
+	p.waitForMainText("That partition is held up by offset 7, which keeps failing.")
+	p.checkAppearance("story-in-added-partition")
+	p.click(`[data-consumer="shop"] a[href="#/story/orders/0/7"]`)
+	p.waitForText(`[data-consumer="shop"] .tag`, "failing")
+	g.wantOutputContains(0, "story orders --partition 3 --offset 0", "offset 7 of partition 0 keeps failing")
+
+	p.visit("#/consumers/orders/shop", "shop – oncelog")
+	p.waitUntil(`document.querySelector('[data-label="State"]').checkVisibility()`)
+	g.oncelog("consumers", "seek", "orders", "shop", "--partition", "0", "--to", "20")
+	p.waitUntil(`!document.querySelector('[data-label="State"]').checkVisibility()`)
+	p.wantNoMainText("holds up")
+}
