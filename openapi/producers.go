@@ -14,7 +14,8 @@ type ProducerCounters struct {
 	Accepted int64 `json:"accepted" validate:"required" example:"1"`
 	// The number of batches that were recognised as retries, and not stored again.
 	Duplicate int64 `json:"duplicate" validate:"required" example:"1"`
-	// The number of sequence gaps. Each gap counts once, however often the out-of-order batch is retried.
+	// The number of sequence gaps, including those that were still open when the server started. Each gap counts once,
+	// however often the out-of-order batch is retried.
 	OutOfOrder int64 `json:"outOfOrder" validate:"required" example:"0"`
 	// The number of batches rejected because their epoch was stale.
 	Fenced int64 `json:"fenced" validate:"required" example:"0"`

@@ -177,7 +177,7 @@ func (p *producerListQuery) findPage(
 		size = min(size, p.limit+1)
 	}
 
-	// The counters lack overlaps, expiries, and the gaps from before a restart.
+	// The counters lack overlaps and expiries, and may have been evicted.
 	hasTrouble := map[int64]bool{}
 	if p.state == "refused" {
 		troubles := o.Troubles()

@@ -206,3 +206,26 @@ func TestPageCallsNoStoredSequenceOfANamedProducerMissing(t *testing.T) {
 	s.mustSend(epoch, 4, `4`)
 	p.waitForMainText("The gap is now closed.")
 }
+
+func TestPageCountsTheOpenGapsAfterARestart(t *testing.T) {
+	skipPageTestUnlessStandalone(t)
+	g := newPageServer(t)
+	withState := leaveGapAndStartNewEpoch(g)
+	withState.wantRefused(producer.CodeOutOfOrderSequence, 1, 30_000, `4`)
+	g.createTopic("refunds", 2, openapi.TopicConfig{})
+	withoutState := g.newManualProducer("refunds", 0)
+	for withoutState.partition = range 2 {
+		withoutState.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, `0`)
+	}
+	g.restart(false)
+
+	p := openPage(t, g)
+	for _, s := range []*manualProducer{withState, withoutState} {
+		p.visit("#/producers", "Producers – oncelog")
+		p.waitForText(`tr:has([href="#/producers/`+s.id()+`"]) [data-column="outOfOrder"]`, "2")
+
+		p.visit("#/producers/"+s.id(), "Producer "+s.id()+" – oncelog")
+		p.waitForText(`[data-fact="Gaps"]`, "2")
+	}
+	p.checkAppearance("gaps-after-restart")
+}

@@ -54,6 +54,18 @@ export function owedRanges({ epoch, lastSeq: lastStored, refused = [] }) {
 }
 
 /**
+ * Returns how many gaps a producer's findings and refusals show at least. Each gap has one finding at most, but can
+ * have many refusals.
+ * @param {Finding[]} findings those about this producer
+ * @param {Refusal[]} refusals
+ * @returns {number}
+ */
+export function countListedGaps(findings, refusals) {
+  const isGap = (/** @type {{code: string}} */ { code }) => code === "out-of-order-sequence";
+  return Math.max(findings.filter(isGap).length, new Set(refusals.filter(isGap).map(partitionName)).size);
+}
+
+/**
  * Returns whether a producer has no state any more, although a refusal shows that it has stored batches.
  * @param {components["schemas"]["Producer"]} producer
  * @returns {boolean}
