@@ -45,12 +45,17 @@ func (s *Service) Refused(h *Hook, topic string, header http.Header, code, detai
 	now := s.opts.Now()
 	src := h.source
 	detail = fmt.Sprintf("%.500s", detail)
+	isSigned := hasWebhookAuthHeader(header, src)
 	if src != nil {
-		src.refusals.add(openapi.HookRefusal{At: codec.FormatTime(now), Code: code, Detail: detail})
+		refusal := openapi.HookRefusal{At: codec.FormatTime(now), Code: code, Detail: detail}
+		if !isSigned {
+			refusal.Detail += " (an unsigned request may come from anybody, so no finding counts it)"
+		}
+		src.refusals.add(refusal)
 	}
 
 	switch {
-	case !hasWebhookAuthHeader(header, src):
+	case !isSigned:
 		return
 	case src != nil:
 		incident := newRejectedWebhookIncident(src.stored.Topic, detail)

@@ -190,3 +190,26 @@ func TestPageListsNoOutageFromBeforeASourceExisted(t *testing.T) {
 	p.wantNoMainText("redeliver")
 	p.wantNoMainText("turned away")
 }
+
+func TestPageSaysWhichRefusedWebhooksNoFindingCounts(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("payments", 1, openapi.TopicConfig{})
+	g.putSource("payments", openapi.SourceSettings{Preset: "standard"})
+	hook := g.url + "/hooks/payments"
+	for range 2 {
+		newHookSender(t, "github").wantStatus(http.StatusUnauthorized, hook, "evt_1", paidOrderJSON, time.Now())
+	}
+	unsigned, err := http.Post(hook, "application/json", strings.NewReader(paidOrderJSON))
+	must(t, err)
+	unsigned.Body.Close()
+
+	p := openPage(t, g)
+	p.visit("#/topics/payments", "payments – oncelog")
+
+	p.waitForMainText(`2 webhooks were refused for topic "payments"`)
+	p.waitForText(".refusals li:first-child", "no finding counts it")
+	if signed := p.text(".refusals li:last-child"); !strings.Contains(signed, "2 times") || strings.Contains(signed, "no finding") {
+		t.Errorf("the signed webhooks are listed as %q, want 2 that are counted", signed)
+	}
+	p.checkAppearance("source-unsigned")
+}
