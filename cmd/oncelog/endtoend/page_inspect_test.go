@@ -85,7 +85,7 @@ func TestPageWorksWithTheScopeInspect(t *testing.T) {
 				p.waitUntil(fmt.Sprintf(`document.querySelector("main").textContent.includes(%q)`, v.words))
 				p.wantOnlyButtonsThatChangeNothing()
 				p.wantNoMainText("no customer")
-				p.wantNoMainText("sees only its own")
+				p.wantNoMainText("belong to other callers")
 				p.saveScreenshot("inspect-" + name + strings.ReplaceAll(v.hash[1:], "/", "-"))
 			}
 			if got := eval[[]string](p, `refused`); len(got) > 0 {
@@ -119,9 +119,9 @@ func TestPageNamesTheTopicsWhoseConsumersItCannotSee(t *testing.T) {
 		p.waitUntil(fmt.Sprintf(`document.querySelectorAll("tbody tr").length === %d`, c.rows))
 
 		if c.hiddenIn == "" {
-			p.wantNoMainText("sees only its own")
+			p.wantNoMainText("belong to other callers")
 		} else {
-			p.waitForMainText("This token sees only its own consumers of " + c.hiddenIn)
+			p.waitForMainText("This token does not see consumers that belong to other callers in " + c.hiddenIn)
 		}
 	}
 }
@@ -145,5 +145,25 @@ func TestPageSaysThatATokenDoesNotCoverATopic(t *testing.T) {
 		p.waitForMainText(`This token does not cover topic "payments"`)
 		p.wantNoMainText("scope")
 		p.saveScreenshot("uncovered" + strings.ReplaceAll(hash[1:], "/", "-"))
+	}
+}
+
+func TestPageDoesNotCallAPushTheReadersOwn(t *testing.T) {
+	g := newPageServer(t, "--push-allow", "127.0.0.1")
+	g.createTopic("orders", 1, openapi.TopicConfig{})
+	g.putPush("orders", "shop", openapi.PushRequest{URL: acceptingPushTarget(t, 0)})
+	g.stop() // the push is older than the first token, so it has no owner
+	g.startWithToken(g.createToken("--scope", "admin", "--name", "root"))
+	createWorkerConsumer(t, g, "orders")
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true)
+	p.useToken(g.createToken("--scope", "consume", "--name", "anna"))
+
+	for hash, title := range map[string]string{"#/consumers": "Consumers", "#/topics/orders": "orders"} {
+		p.visit(hash, title+" – oncelog")
+		p.waitForText(`[aria-label="consumers"] tbody`, "shop")
+		p.waitForMainText("This token does not see consumers that belong to other callers")
+		p.wantNoMainText("billing")
+		p.checkAppearance("reader-" + title)
 	}
 }

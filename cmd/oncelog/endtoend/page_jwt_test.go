@@ -36,7 +36,7 @@ func TestPageAsksForANewJWTWhenItsOwnExpires(t *testing.T) {
 	// A subject may not list consumers, which must not hide the rest of a topic.
 	p.visit("#/topics/orders", "orders – oncelog")
 	p.waitForMainText("paid")
-	p.waitForMainText("This token sees only its own consumers.")
+	p.waitForMainText("This token does not see consumers that belong to other callers.")
 
 	// An export link has a ticket, for which the page asks a longer life than the token has.
 	p.waitUntil(`document.querySelector("[data-export=csv]").href.includes("ticket=")`)
