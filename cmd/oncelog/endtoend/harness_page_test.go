@@ -347,6 +347,14 @@ func (p *page) search(text string) {
 	p.do(chromedp.SendKeys(chromedp.CSS("#records-search"), kb.Enter))
 }
 
+// wordsForStore returns the words that the test's server uses for something.
+func wordsForStore(onServer, onGateway string) string {
+	if isPageOnKafka() {
+		return onGateway
+	}
+	return onServer
+}
+
 // summaryForStore returns the summary of a search as the test's server words it. A gateway counts offsets.
 func summaryForStore(summary string) string {
 	if !isPageOnKafka() {

@@ -79,25 +79,26 @@ func TestPageAsksAgainIfAConsumerHasMoved(t *testing.T) {
 
 	p.clickButton("main", "Move…")
 	p.waitUntil(`document.activeElement.id === "move-offset"`)
+	p.waitForText("dialog", wordsForStore("100 records are waiting", "100 offsets are waiting"))
 	p.do(chromedp.KeyEvent(kb.Enter))
 	p.fill("#move-offset", "0")
-	p.waitForText("#move-consequence", "will receive 100 records again.")
+	p.waitForText("#move-consequence", wordsForStore("will receive 100 records again.", "will receive the records at 100 offsets again."))
 
 	moveTo(178)
 	p.clickButton("dialog", "Move")
-	p.waitForText("#move-consequence", "will receive 178 records again, and also")
+	p.waitForText("#move-consequence", wordsForStore("178 records", "178 offsets")+" again, and also")
 	p.do(chromedp.KeyEvent(kb.Enter))
 
 	// Now the position goes back, so that the same offset would skip records.
 	p.fill("#move-offset", "50")
 	moveTo(20)
 	p.clickButton("dialog", "Move")
-	p.waitForText("#move-consequence", "This skips up to 30 records")
+	p.waitForText("#move-consequence", "This skips up to 30 "+wordsForStore("records", "offsets"))
 	p.wantWrites("")
 
 	moveTo(25)
 	p.clickButton("dialog", "Move")
-	p.waitForText("#move-result", "Partition 0 was moved to offset 50, which skips 25 records.")
+	p.waitForText("#move-result", summaryForStore("Partition 0 was moved to offset 50, which skips 25 records."))
 	p.waitForText(`[data-column="next"]`, "50")
 }
 

@@ -90,7 +90,7 @@ func TestPageShowsAPush(t *testing.T) {
 	p.waitForText(".urgent .inline-command:has(button) code", "oncelog push resume payments shop")
 	p.click(`.urgent a[href="#/consumers/payments/shop"]`)
 	p.waitForText("#push-state", "blocked")
-	p.waitForText("#push-obstacles", "Offset 1 blocks partition 0, where 2 records are waiting.")
+	p.waitForText("#push-obstacles", "Offset 1 blocks partition 0, where 2 "+wordsForStore("records", "offsets")+" are waiting.")
 	p.waitForText(`[aria-label="attempts"] tbody tr:first-child`, "500")
 	p.waitForText(`[aria-label="attempts"] tbody tr:last-child`, "200")
 	p.waitForText(`[aria-label="Push"]`, fmt.Sprintf(`key is "order-*" or %q`, markup))

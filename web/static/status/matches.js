@@ -14,7 +14,7 @@ import { isTextOnly } from "./conditions.js";
 import { readPartitions, recordCount } from "./deletions.js";
 import { h, replace, setText } from "./dom.js";
 import { count, counted } from "./format.js";
-import { isGateway } from "./permissions.js";
+import { offsetUnit } from "./permissions.js";
 import { recordList } from "./records.js";
 import { pastFailure } from "./view.js";
 
@@ -98,7 +98,7 @@ export function matches(topic, partition, selection, deletions, { onMatches, onM
     replace(trouble);
     show();
     try {
-      unit = await isGateway() ? "offset" : "record";
+      unit = await offsetUnit();
       stretches ??= await stretchesOf(topic, partition, selection, signal);
       for (const stretch of stretches) {
         while (stretch.next < stretch.end && found.length < wanted) {

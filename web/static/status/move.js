@@ -1,12 +1,15 @@
 // Moves a consumer's position in a partition, after it has said what that does.
 
-/** @typedef {{first: number, end: number, stored: number, done: number[][]}} Position the partition's offsets, the consumer's position, and its done ranges */
-/** @typedef {{skipped: number, repeated: number}} Effect numbers of records */
+/** @import { Unit } from "./permissions.js" */
+/** @typedef {{first: number, end: number, unit: Unit, stored: number, done: number[][]}} Position
+ *   the partition's offsets and what they count, the consumer's position, and its done ranges */
+/** @typedef {{skipped: number, repeated: number}} Effect numbers of offsets */
 
 import { ask } from "./actions.js";
 import { call, get, path } from "./api.js";
 import { h, setText } from "./dom.js";
 import { count, counted } from "./format.js";
+import { offsetUnit } from "./permissions.js";
 
 /**
  * Asks for a new position, and sets it if the user agrees. If the consumer has moved meanwhile, so that the move would
@@ -30,7 +33,7 @@ export async function move(topic, consumer, partition) {
     const now = await readPosition(topic, consumer, partition);
     const actual = effect(now, to);
     if (to >= now.first && keepsPromise(effect(asked, to), actual, isMoving)) {
-      return setPosition(topic, consumer, partition, to, actual);
+      return setPosition(topic, consumer, partition, to, actual, now.unit);
     }
     asked = now;
   }
@@ -62,10 +65,11 @@ export function keepsPromise(promised, actual, isMoving) {
  */
 async function readPosition(topic, consumer, partition) {
   // The position comes last, because it changes fastest.
+  const unit = await offsetUnit();
   const { earliestOffset: first, nextOffset: end } = await get(path`/topics/${topic}/partitions/${partition}`);
   const { partitions } = await get(path`/topics/${topic}/consumers/${consumer}`);
   const { nextOffset: stored, done = "" } = partitions[partition];
-  return { first, end: Math.max(end, stored), stored, done: parseRanges(done) };
+  return { first, end: Math.max(end, stored), unit, stored, done: parseRanges(done) };
 }
 
 /**
@@ -74,16 +78,17 @@ async function readPosition(topic, consumer, partition) {
  * @param {number} partition
  * @param {number} to
  * @param {Effect} effect
+ * @param {Unit} unit
  * @returns {Promise<HTMLElement | null>}
  */
-async function setPosition(topic, consumer, partition, to, { skipped, repeated }) {
+async function setPosition(topic, consumer, partition, to, { skipped, repeated }, unit) {
   if (skipped + repeated === 0) {
     return null;
   }
 
   // Without rewind, the server refuses a skip that the consumer has overtaken meanwhile, so nothing is repeated unasked.
   await call("PUT", path`/topics/${topic}/consumers/${consumer}/partitions/${partition}`, { nextOffset: to, rewind: repeated > 0 });
-  const result = skipped > 0 ? `skips ${counted(skipped, "record")}` : `repeats ${counted(repeated, "record")}`;
+  const result = skipped > 0 ? `skips ${counted(skipped, unit)}` : `repeats ${counted(repeated, unit)}`;
   return h("p", { class: "note", id: "move-result" }, `Partition ${partition} was moved to offset ${count(to)}, which ${result}.`);
 }
 
@@ -96,7 +101,7 @@ async function setPosition(topic, consumer, partition, to, { skipped, repeated }
  * @returns {Promise<number | undefined>} undefined if the user has cancelled
  */
 async function askForOffset(question, consumer, at, earlier) {
-  const { first, end, stored } = at;
+  const { first, end, unit, stored } = at;
   const isMoving = earlier !== undefined;
   /** @type {HTMLInputElement} */
   const input = h("input", { id: "move-offset", type: "number", min: first, max: end, value: earlier, required: true, oninput: explain });
@@ -104,7 +109,7 @@ async function askForOffset(question, consumer, at, earlier) {
 
   function explain() {
     setText(consequence, input.validity.valid
-      ? describeEffect(consumer, effect(at, input.valueAsNumber), isMoving)
+      ? describeEffect(consumer, effect(at, input.valueAsNumber), unit, isMoving)
       : `Enter an offset from ${count(first)} to ${count(end)}.`);
   }
 
@@ -112,8 +117,8 @@ async function askForOffset(question, consumer, at, earlier) {
   const now = Math.max(first, stored);
   const waiting = effect(at, end).skipped;
   const ahead = end - now - waiting;
-  const standing = h("p", null, `The consumer is at offset ${count(now)}, and ${counted(waiting, "record is waiting", "records are waiting")}. `,
-    ahead > 0 && `${counted(ahead, "later record is", "later records are")} already processed. `, `The partition begins at offset ${count(first)}.`);
+  const standing = h("p", null, `The consumer is at offset ${count(now)}, and ${counted(waiting, `${unit} is`, `${unit}s are`)} waiting. `,
+    ahead > 0 && `${counted(ahead, `later ${unit} is`, `later ${unit}s are`)} already processed. `, `The partition begins at offset ${count(first)}.`);
 
   // The note takes the focus, so that a second Enter does not agree to a question that nobody has read.
   const changed = isMoving && h("p", { class: "note lost", id: "move-changed", tabindex: "-1", autofocus: true },
@@ -125,15 +130,17 @@ async function askForOffset(question, consumer, at, earlier) {
 /**
  * @param {string} consumer
  * @param {Effect} effect
+ * @param {Unit} unit
  * @param {boolean} isMoving
  * @returns {string}
  */
-function describeEffect(consumer, { skipped, repeated }, isMoving) {
+function describeEffect(consumer, { skipped, repeated }, unit, isMoving) {
   if (skipped > 0) {
-    return `This skips ${isMoving ? "up to " : ""}${counted(skipped, "record")}, which "${consumer}" will not receive.`;
+    return `This skips ${isMoving ? "up to " : ""}${counted(skipped, unit)}, ${unit === "offset" ? "whose records" : "which"} "${consumer}" will not receive.`;
   }
   if (repeated > 0) {
-    return `The consumer "${consumer}" will receive ${counted(repeated, "record")} again${isMoving ? ", and also those that it processes until you confirm" : ""}.`;
+    const records = `${unit === "offset" ? "the records at " : ""}${counted(repeated, unit)}`;
+    return `The consumer "${consumer}" will receive ${records} again${isMoving ? ", and also those that it processes until you confirm" : ""}.`;
   }
   return "This neither skips nor repeats a record.";
 }

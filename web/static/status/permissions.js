@@ -3,6 +3,7 @@
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @typedef {components["schemas"]["Limits"]} Limits */
 /** @typedef {"consume" | "inspect" | "admin"} Scope */
+/** @typedef {"record" | "offset"} Unit */
 
 import { get, token } from "./api.js";
 import { h } from "./dom.js";
@@ -65,6 +66,15 @@ export async function serverCan(capability) {
  */
 export async function isGateway() {
   return (await readLimits()).isGateway === true;
+}
+
+/**
+ * Returns what a difference of two offsets counts. On Kafka, the markers of transactions and compacted records take
+ * offsets too.
+ * @returns {Promise<Unit>}
+ */
+export async function offsetUnit() {
+  return await isGateway() ? "offset" : "record";
 }
 
 /**

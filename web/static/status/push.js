@@ -2,6 +2,7 @@
 
 /** @import { components } from "../../../openapi/clients/typescript/src/api.js" */
 /** @import { Deletions } from "./deletions.js" */
+/** @import { Unit } from "./permissions.js" */
 /** @typedef {components["schemas"]["Push"]} Push */
 /** @typedef {components["schemas"]["PushAttempt"] & import("./labels.js").Label} Attempt */
 /** @typedef {components["schemas"]["ConsumerPosition"]} Position */
@@ -14,7 +15,7 @@ import { aboutTarget } from "./delivery.js";
 import { breakable, facts, h, keyed, replace, setAttribute, setText } from "./dom.js";
 import { count, counted, duration, moment, namePartitions, position, until } from "./format.js";
 import { labeller } from "./labels.js";
-import { needsScope } from "./permissions.js";
+import { needsScope, offsetUnit } from "./permissions.js";
 import { singlePress } from "./press.js";
 import { localTimes, setAdvice } from "./prose.js";
 import { accepted, outcome } from "./resend.js";
@@ -80,6 +81,7 @@ export function push(topic, consumer, deletions, refresh) {
       findings = own;
     },
     async load(now, letters, positions, signal) {
+      const unit = await offsetUnit();
       element.hidden = now === "none";
       hint.hidden = now !== "forbidden";
       section.hidden = typeof now === "string";
@@ -96,7 +98,7 @@ export function push(topic, consumer, deletions, refresh) {
       setAttribute(state, "class", `tag ${concern || late ? "wait" : "good"}`);
       setText(pause, paused ? "Resume" : "Pause");
       retry.hidden = paused || !failing;
-      showNotes(obstacles(now, findings, positions), (/** @type {Obstacle} */ o) => o.id);
+      showNotes(obstacles(now, findings, positions, unit), (/** @type {Obstacle} */ o) => o.id);
       setText(target, now.target);
       const places = Object.entries(now.filter ?? {}).map(([place, texts]) => `${place} is ${texts.map((text) => JSON.stringify(text)).join(" or ")}`);
       const skips = places.length === 0 ? "" : `The push skips a record unless ${places.join(", and ")}.`;
@@ -165,9 +167,10 @@ export function obstacleNote(topic) {
  * @param {Push} now
  * @param {Finding[]} findings those about this push
  * @param {Position[]} positions
+ * @param {Unit} unit
  * @returns {Obstacle[]}
  */
-function obstacles(now, findings, positions) {
+function obstacles(now, findings, positions, unit) {
   const isCurrent = (/** @type {Finding} */ f) => now.paused || f.code !== "push-left-paused"; // findings are a few seconds old
   const others = findings.filter((f) => f.partition === undefined && isCurrent(f)).map((f) => ({ id: f.code, text: f.sentence, finding: f }));
   if (now.paused) {
@@ -182,7 +185,7 @@ function obstacles(now, findings, positions) {
   const failing = now.partitions.filter((p) => p.failures > 0);
   const lines = failing.slice(0, shownPartitions).map((p) => ({
     id: `partition ${p.partition}`, record: p.lastFailure ?? { partition: p.partition, offset: p.nextOffset },
-    text: describeFailure(p, now.concurrency, positions), finding: findings.find((f) => f.partition === p.partition),
+    text: describeFailure(p, now.concurrency, positions, unit), finding: findings.find((f) => f.partition === p.partition),
   }));
   const rest = failing.length - lines.length;
   return [...lines, ...(rest > 0 ? [{ id: "rest", text: `Records are failing in ${counted(rest, "more partition")}.` }] : []), ...others];
@@ -193,15 +196,16 @@ function obstacles(now, findings, positions) {
  * @param {Push["partitions"][number]} p
  * @param {number} concurrency
  * @param {Position[]} positions
+ * @param {Unit} unit
  * @returns {string}
  */
-function describeFailure(p, concurrency, positions) {
+function describeFailure(p, concurrency, positions, unit) {
   const last = p.lastFailure;
   const offset = last?.offset ?? p.nextOffset;
   const record = `Offset ${count(offset)}`;
   const heldUp = positions.filter(({ waitsFor }) => waitsFor?.partition === p.partition && offset < waitsFor.offset).map((added) => added.partition);
   return [
-    concurrency > 1 ? `${record} of partition ${p.partition} is failing.` : `${record} blocks partition ${p.partition}, where ${counted(p.lag, "record is waiting", "records are waiting")}.`,
+    concurrency > 1 ? `${record} of partition ${p.partition} is failing.` : `${record} blocks partition ${p.partition}, where ${counted(p.lag, `${unit} is`, `${unit}s are`)} waiting.`,
     last?.key !== undefined && `Its key is ${JSON.stringify(last.key)}.`,
     `It has failed ${p.failures === 1 ? "once" : `${count(p.failures)} times`}${last ? `, most recently at ${moment(last.at)} (${outcome(last)})` : ""}.`,
     `Next attempt: ${until(p.retryAt)}.`,
