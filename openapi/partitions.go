@@ -21,6 +21,9 @@ type Partition struct {
 	Parked int `json:"parked" validate:"required" example:"0"`
 	// The number of records between earliestOffset and nextOffset that were erased; absent if there are none.
 	Erased int64 `json:"erased,omitzero" example:"0"`
+	// If the partition was added to its topic, the partitions that have the older records of its keys, in ascending
+	// order. Present only if the request has the parameter `parents`, and there are any.
+	Parents []int `json:"parents,omitzero" example:"0"`
 }
 
 // PartitionList is a page of a topic's partitions, sorted by number.

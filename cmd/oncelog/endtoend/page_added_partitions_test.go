@@ -1,6 +1,8 @@
 package endtoend
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -35,4 +37,33 @@ func TestPageSaysThatAddedPartitionsWaitForAFailingRecord(t *testing.T) {
 	g.oncelog("consumers", "seek", "orders", "shop", "--partition", "0", "--to", "20")
 	p.waitUntil(`!document.querySelector('[data-label="State"]').checkVisibility()`)
 	p.wantNoMainText("holds up")
+}
+
+func TestPageSaysToMoveTheParentOfAnAddedPartitionFirst(t *testing.T) {
+	skipPageTestOnKafka(t, "holds no added partition back")
+	g := newPageServer(t)
+	g.createTopic("orders", 2, openapi.TopicConfig{})
+	g.appendRecords("orders", 0, textRecord("placed"))
+	g.oncelog("topic", "update", "orders", "--partitions", "4")
+	g.appendRecords("orders", 2, textRecord("paid"))
+	g.oncelog("topic", "update", "orders", "--partitions", "8")
+	g.oncelog("consumers", "seek", "orders", "stock", "--to", "latest")
+	p := openPage(t, g)
+	p.visit("#/consumers/orders/stock", "stock – oncelog")
+
+	// Partition 3 has no parent with older records, because partition 1 was empty.
+	for partition, want := range map[int]string{0: "", 2: "partition 0", 3: "", 4: "partition 0", 6: "partitions 0 and 2"} {
+		p.clickButton(fmt.Sprintf(`tr:has([href="#/topics/orders/%d"])`, partition), "Move…")
+		p.waitForText("dialog", fmt.Sprint("in partition ", partition))
+
+		got := strings.Join(p.texts("#move-parents"), "")
+		if (got == "") != (want == "") || want != "" && !strings.Contains(got, "move "+want+" back first") {
+			t.Errorf("the dialog of partition %d advises %q, want to move %q first", partition, got, want)
+		}
+		if partition == 6 {
+			p.checkAppearance("move-added-partition")
+		}
+		p.clickButton("dialog", "Cancel")
+		p.waitUntil(`!document.querySelector("dialog")`)
+	}
 }

@@ -1,14 +1,14 @@
 // Moves a consumer's position in a partition, after it has said what that does.
 
 /** @import { Unit } from "./permissions.js" */
-/** @typedef {{first: number, end: number, unit: Unit, stored: number, done: number[][]}} Position
- *   the partition's offsets and what they count, the consumer's position, and its done ranges */
+/** @typedef {{first: number, end: number, unit: Unit, parents: number[], stored: number, done: number[][]}} Position
+ *   the partition's offsets and what they count, the partitions from which it was split, the consumer's position, and its done ranges */
 /** @typedef {{skipped: number, repeated: number}} Effect numbers of offsets */
 
 import { ask } from "./actions.js";
 import { call, get, path } from "./api.js";
 import { h, setText } from "./dom.js";
-import { count, counted } from "./format.js";
+import { count, counted, namePartitions } from "./format.js";
 import { offsetUnit } from "./permissions.js";
 
 /**
@@ -66,10 +66,10 @@ export function keepsPromise(promised, actual, isMoving) {
 async function readPosition(topic, consumer, partition) {
   // The position comes last, because it changes fastest.
   const unit = await offsetUnit();
-  const { earliestOffset: first, nextOffset: end } = await get(path`/topics/${topic}/partitions/${partition}`);
+  const { earliestOffset: first, nextOffset: end, parents = [] } = await get(path`/topics/${topic}/partitions/${partition}?parents=true`);
   const { partitions } = await get(path`/topics/${topic}/consumers/${consumer}`);
   const { nextOffset: stored, done = "" } = partitions[partition];
-  return { first, end: Math.max(end, stored), unit, stored, done: parseRanges(done) };
+  return { first, end: Math.max(end, stored), unit, parents, stored, done: parseRanges(done) };
 }
 
 /**
@@ -101,7 +101,7 @@ async function setPosition(topic, consumer, partition, to, { skipped, repeated }
  * @returns {Promise<number | undefined>} undefined if the user has cancelled
  */
 async function askForOffset(question, consumer, at, earlier) {
-  const { first, end, unit, stored } = at;
+  const { first, end, unit, parents, stored } = at;
   const isMoving = earlier !== undefined;
   /** @type {HTMLInputElement} */
   const input = h("input", { id: "move-offset", type: "number", min: first, max: end, value: earlier, required: true, oninput: explain });
@@ -123,8 +123,19 @@ async function askForOffset(question, consumer, at, earlier) {
   // The note takes the focus, so that a second Enter does not agree to a question that nobody has read.
   const changed = isMoving && h("p", { class: "note lost", id: "move-changed", tabindex: "-1", autofocus: true },
     "Nothing was moved, because the position changed while the question was open. Check the new numbers.");
-  const agreed = await ask(question, "Move", changed, standing, h("label", null, "Resume at offset", input), consequence);
+  const agreed = await ask(question, "Move", changed, standing, parents.length > 0 && parentsNote(parents), h("label", null, "Resume at offset", input), consequence);
   return agreed ? input.valueAsNumber : undefined;
+}
+
+/**
+ * Returns the advice for an added partition. It waits only for a parent that has already been moved back.
+ * @param {number[]} parents
+ * @returns {HTMLElement}
+ */
+function parentsNote(parents) {
+  const names = namePartitions(parents);
+  return h("p", { class: "note wait", id: "move-parents" }, `This partition was added, and the older records of its keys are in ${names}. `,
+    `To repeat those too, move ${names} back first${parents.length > 1 ? ", in that order" : ""}. Otherwise they can arrive after newer records of their keys.`);
 }
 
 /**
