@@ -174,6 +174,7 @@ func TestPageTellsAFailedResendFromARecordsHistory(t *testing.T) {
 	p.waitForText(shop+" .tag", "delivered")
 	target.respond(http.StatusUnprocessableEntity)
 	p.clickButton(shop, "Resend")
+	p.clickButton("dialog", "Send again")
 	p.waitForText(shop+" .note", "Offset 1 of partition 0 could not be resent (422).")
 	p.waitForText(shop, "The target has accepted it. Last attempt on")
 	p.checkAppearance("story-failed-resend")

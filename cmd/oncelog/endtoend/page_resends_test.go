@@ -128,3 +128,29 @@ func TestPagePromisesNoDeadLetterAfterCountingHasStopped(t *testing.T) {
 		})
 	}
 }
+
+func TestPageAsksBeforeItFirstResendsADeliveredRecord(t *testing.T) {
+	g, p, target := openDeadLetters(t, 2)
+	const shop = `[data-consumer="shop"]`
+	target.respond(http.StatusOK, http.StatusOK)
+	g.oncelog("push", "resend", "payments", "shop", "--partition", "0", "--offset", "0")
+	g.oncelog("dead-letters", "dismiss", "payments", "shop", "--partition", "0", "--offset", "1")
+	g.appendEvents("payments", 1)
+	p.recordWrites()
+
+	for offset, state := range map[string]string{"0": "resent", "2": "delivered"} {
+		eval[string](p, `location.hash = "#/story/payments/0/`+offset+`"`)
+		p.waitForText(shop+" .tag", state)
+		p.clickButton(shop, "Resend")
+		p.waitForText("dialog", "once more?")
+		p.clickButton("dialog", "Cancel")
+	}
+	p.wantWrites("")
+
+	// The target has never accepted the dismissed record, so there is nothing to ask.
+	eval[string](p, `location.hash = "#/story/payments/0/1"`)
+	p.waitForText(shop+" .tag", "dismissed")
+	target.respond(http.StatusOK)
+	p.clickButton(shop, "Resend")
+	p.waitForText(shop+" .note", "was delivered")
+}

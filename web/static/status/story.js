@@ -75,16 +75,17 @@ export function story(topic, position, name, changed) {
     const result = h("div", { class: "part case-result", role: "status" });
     let linked = ""; // what the element related was written for
     let isDeadLetter = false;
-    let needsConfirmation = false;
+    let mayBeDelivered = false;
+    let wasJustClosed = false; // by the last resend, which the story may not show yet
     const again = action("Resend", result, async () => {
       // The button stays after a delivery and keeps the focus, so a second Enter must not be enough.
-      if (needsConfirmation && !await askToSendAgain(consumer)) {
+      if ((mayBeDelivered || wasJustClosed) && !await askToSendAgain(consumer)) {
         return;
       }
 
       const options = { ifOpen: isDeadLetter, isDeadLetter };
       const resent = await resend(topic, consumer, position, options);
-      needsConfirmation = resent.result === "accepted" || resent.closed === true;
+      wasJustClosed = resent.result === "accepted" || resent.closed === true;
       replace(result, resendNote(position, resent, options));
       changed(false);
     });
@@ -97,6 +98,7 @@ export function story(topic, position, name, changed) {
         setAttribute(state, "class", `tag ${says.tone}`);
         setText(sentence, says.sentence);
         isDeadLetter = now.state === "dead-letter";
+        mayBeDelivered = !isUndelivered(now);
 
         const { behind, blockedBy, parentBlockedBy, retriedTo, waitsFor } = now;
         const relations = JSON.stringify([behind, blockedBy, parentBlockedBy, retriedTo, waitsFor]);
@@ -187,7 +189,17 @@ export function story(topic, position, name, changed) {
 }
 
 /**
- * Asks whether to resend a record although the last resend has succeeded, or has found its dead letter closed.
+ * Returns whether the story shows that a push's target has not accepted the record.
+ * @param {Reader} reader
+ * @returns {boolean}
+ */
+function isUndelivered({ state, outcome: how, attempt }) {
+  const wasAccepted = attempt !== null && accepted(attempt);
+  return !wasAccepted && (state === "dead-letter" || state === "dismissed" || how === "skipped" || how === "filtered");
+}
+
+/**
+ * Asks whether to resend a record that the target may have already.
  * @param {string} consumer
  * @returns {Promise<boolean>}
  */
