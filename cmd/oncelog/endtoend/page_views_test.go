@@ -264,7 +264,13 @@ func TestPageFirstRun(t *testing.T) {
 		t.Fatalf("got the commands %q, want 2", commands)
 	}
 
-	for _, command := range append(commands, commands[1]) {
+	for i, command := range append(commands, commands[1]) {
+		if isRepeat := i == 2; isRepeat {
+			p.waitUntil(`!document.querySelector(".lanes").hidden`)
+			p.waitForMainText("Run this twice")
+			p.checkAppearance("first-run")
+		}
+
 		strict := strings.Replace(command, "curl", "curl -sS --fail-with-body", 1)
 		if out, err := exec.Command("sh", "-c", strict).CombinedOutput(); err != nil {
 			t.Fatalf("%s failed: %v\n%s", command, err, out)

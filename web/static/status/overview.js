@@ -174,7 +174,8 @@ export function overview({ refresh }) {
       const e = status.isPartial ? null : history.last;
       figures.hidden = e === null;
       const quiet = e === null || e.totals.appends + e.totals.duplicates === 0;
-      first.hidden = first.dataset.topics !== "none" || !quiet || e === null;
+      const awaitsFirstRetry = e !== null && e.totals.appends <= 1 && e.totals.duplicates === 0;
+      first.hidden = first.dataset.topics !== "none" || !awaitsFirstRetry;
       lanes.element.hidden = e === null || (quiet && e.totals.refused === 0);
       const [now, top] = [attention(status), gravest(status)];
       const server = status.findings.filter((f) => aboutServer(f) && f.level !== "over" && (f !== top || f.sentence !== status.sentence || f.code in headlines)); // that is at the top of the page
