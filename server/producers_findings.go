@@ -25,14 +25,14 @@ type troubledProducer struct {
 	hasStored      bool // a finding shows that the producer has stored batches
 }
 
-// findTroubledProducers returns the producers that have a finding in a topic, or in any topic if that is "". They have
+// findTroubledProducers returns the producers that have a finding in the query's topic and partition. They have
 // no state until [producerListQuery.findPage] finds some. now is the store's time.
-func findTroubledProducers(st store.Engine, topic string, now time.Time) map[int64]*troubledProducer {
+func (p *producerListQuery) findTroubledProducers(st store.Engine, now time.Time) map[int64]*troubledProducer {
 	clockAhead := status.ClockAhead(st)
 	troubled := map[int64]*troubledProducer{}
 
 	for _, f := range status.ProducerFindings(st, now.Add(-clockAhead)) {
-		if topic != "" && f.Partition.Topic != topic {
+		if !p.matchesPartition(f.Partition) {
 			continue
 		}
 		if troubled[f.Producer.ID] == nil {

@@ -75,6 +75,7 @@ type producerListQuery struct {
 	key         func(*producerListRow) int64
 	sign        int64                                        // 1 for ascending order, -1 for descending
 	topic       string                                       // topic to filter by; "" matches all
+	partition   int                                          // partition of that topic to filter by; -1 matches all
 	pid         int64                                        // producer ID to filter by; -1 matches all
 	search      string                                       // part of an ID, or of a name in lower case; "" matches all
 	state       string                                       // the name of stateFilter
@@ -106,6 +107,10 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 		if v == "" {
 			q.addError("topic", "is empty")
 		}
+	}
+	p.partition = int(q.intParam("partition", -1, 0, store.MaxPartitions-1))
+	if p.partition >= 0 && p.topic == "" {
+		q.addError("partition", "needs the parameter topic")
 	}
 	if v, ok := q.stringParam("search"); ok {
 		p.search = strings.ToLower(v)
@@ -153,6 +158,28 @@ func (p *producerListQuery) matchesIDAndState(row *producerListRow, now time.Tim
 	return (p.pid < 0 || row.ID == p.pid) && (p.stateFilter == nil || p.stateFilter(row, now))
 }
 
+// matchesPartition reports whether a partition passes the filters topic and partition.
+func (p *producerListQuery) matchesPartition(at store.Partition) bool {
+	return (p.topic == "" || at.Topic == p.topic) && (p.partition < 0 || at.Number == p.partition)
+}
+
+// findIDsInPartition returns the ascending IDs of the producers that have state in the query's partition, if it has one.
+func (p *producerListQuery) findIDsInPartition(ctx context.Context, st store.Engine) (ids []int64, err error) {
+	if p.partition < 0 {
+		return nil, nil
+	}
+
+	for after := int64(-1); ; after = ids[len(ids)-1] {
+		states, err := st.PartitionProducers(ctx, store.Partition{Topic: p.topic, Number: p.partition}, after, maxPageSize)
+		for i := range states {
+			ids = append(ids, states[i].ID)
+		}
+		if err != nil || len(states) < maxPageSize {
+			return ids, err
+		}
+	}
+}
+
 // findPage returns the producers on the requested page, plus one more if there is a next page. It keeps only
 // the top limit+1 rows while it scans, so its memory does not grow with the number of producers.
 //
@@ -160,6 +187,11 @@ func (p *producerListQuery) matchesIDAndState(row *producerListRow, now time.Tim
 func (p *producerListQuery) findPage(
 	ctx context.Context, st store.Engine, now time.Time, troubled map[int64]*troubledProducer,
 ) ([]producerListRow, error) {
+	inPartition, err := p.findIDsInPartition(ctx, st)
+	if err != nil {
+		return nil, err
+	}
+
 	o := status.OutcomesOf(st)
 	less := func(a, b producerListRow) bool { return slices.Compare(a.sortKey[:], b.sortKey[:]) < 0 }
 	best := btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
@@ -173,7 +205,7 @@ func (p *producerListQuery) findPage(
 	case canScanPageOnly && p.after != nil:
 		after = p.after[1]
 	}
-	if canScanPageOnly && p.stateFilter == nil && p.search == "" {
+	if canScanPageOnly && p.stateFilter == nil && p.search == "" && p.partition < 0 {
 		size = min(size, p.limit+1)
 	}
 
@@ -195,7 +227,8 @@ func (p *producerListQuery) findPage(
 			}
 
 			row := p.newRow(o, &s, hasTrouble[s.ID])
-			if !p.matchesIDAndState(&row, now) {
+			_, isInPartition := slices.BinarySearch(inPartition, s.ID)
+			if !p.matchesIDAndState(&row, now) || p.partition >= 0 && !isInPartition {
 				continue
 			}
 			onEarlierPage := p.after != nil && slices.Compare(row.sortKey[:], p.after) <= 0
@@ -230,7 +263,7 @@ func (p *producerListQuery) servePage(
 
 	var troubled map[int64]*troubledProducer
 	if p.withFindings {
-		troubled = findTroubledProducers(st, p.topic, now) //nolint:contextcheck // its lookups have a short timeout
+		troubled = p.findTroubledProducers(st, now) //nolint:contextcheck // its lookups have a short timeout
 	}
 
 	ctx := store.Peek(r.Context())

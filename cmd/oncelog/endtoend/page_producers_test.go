@@ -182,3 +182,38 @@ func TestPageShowsBookmarksAsText(t *testing.T) {
 	p.waitForText(".bookmarks p", "It is stale")
 	p.checkAppearance("bookmarks")
 }
+
+func TestPageFindsProducersByTheirPartition(t *testing.T) {
+	g := newPageServer(t)
+	g.createTopic("orders", 3, openapi.TopicConfig{})
+	first, both, refused := g.newManualProducer("orders", 0), g.newManualProducer("orders", 0), g.newManualProducer("orders", 2)
+	first.mustSend(0, 0, paidOrderJSON)
+	for both.partition = range 2 {
+		both.mustSend(0, 0, paidOrderJSON)
+	}
+	refused.wantRefused(producer.CodeOutOfOrderSequence, 0, 20_000, paidOrderJSON)
+	p := openPage(t, g)
+	p.allowFailedRequests.Store(true) // the page tries the text as a topic's whole name first
+	p.visit("#/producers", "Producers – oncelog")
+
+	for _, c := range []struct {
+		filter string
+		want   []string
+	}{
+		{"orders/0", []string{first.id(), both.id()}},
+		{"orders/2", []string{refused.id()}},
+		{"orders/3", nil},
+		{"ord/1", []string{both.id()}},
+		{"orders/99999", nil},
+		{"orders/", []string{first.id(), both.id(), refused.id()}},
+	} {
+		p.fill("#filter-topic", c.filter)
+
+		slices.Sort(c.want)
+		p.waitUntil(fmt.Sprintf(
+			`[...document.querySelectorAll("tbody th a")].map((a) => a.textContent).sort().join() === %q`, strings.Join(c.want, ",")))
+		if alerts := p.texts(`main [role="alert"]`); len(alerts) > 0 {
+			t.Errorf("the filter %q gives the errors %q, want none", c.filter, alerts)
+		}
+	}
+}

@@ -5,18 +5,32 @@
 import { get, query } from "./api.js";
 
 const namedTopics = 5;
+const noProducers = { items: [], nextPageToken: null };
+const maxPartition = 1023;
 
 /**
  * Returns the first page of producers, and what to say if it is empty. The server filters by a topic's whole name, so
  * part of a name stands for the only topic that has it.
- * @param {string} topic
+ * @param {string} place a topic, or one of its partitions as in orders/0
  * @param {Record<string, string>} parameters the others of GET /producers
  * @param {AbortSignal} signal
  * @returns {Promise<{page: components["schemas"]["ProducerList"], ifEmpty: string}>}
  */
-export async function searchProducers(topic, parameters, signal) {
-  const producersOf = async (/** @type {string} */ name) =>
-    ({ page: await get(`/producers${query({ ...parameters, topic: name, withFindings: true })}`, signal), ifEmpty: "There are no producers to show." });
+export async function searchProducers(place, parameters, signal) {
+  const [, topic = place, number] = /^(.+)\/(\d+)?$/.exec(place) ?? [];
+  const partition = number === undefined ? undefined : Number(number);
+  const noSuchPartition = { page: noProducers, ifEmpty: "The topic has no such partition." };
+  if (partition !== undefined && partition > maxPartition) {
+    return noSuchPartition;
+  }
+
+  const producersOf = (/** @type {string} */ name) => get(`/producers${query({ ...parameters, topic: name, partition, withFindings: true })}`, signal)
+    .then((page) => ({ page, ifEmpty: "There are no producers to show." }), (error) => {
+      if (error.code === "unknown-partition") {
+        return noSuchPartition;
+      }
+      throw error;
+    });
 
   const exact = await producersOf(topic).catch((error) => {
     if (error.code === "unknown-topic") {
@@ -35,7 +49,7 @@ export async function searchProducers(topic, parameters, signal) {
   }
 
   const names = `${items.map((t) => t.name).join(", ")}${nextPageToken === null ? "" : " and more"}`;
-  return { page: { items: [], nextPageToken: null }, ifEmpty: items.length === 0 ? "No topic matches." : `Several topics match: ${names}. Enter one of them.` };
+  return { page: noProducers, ifEmpty: items.length === 0 ? "No topic matches." : `Several topics match: ${names}. Enter one of them.` };
 }
 
 /**
