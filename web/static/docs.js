@@ -51,10 +51,11 @@ function paint() {
 document.addEventListener("themechange", paint);
 paint();
 
-// The examples must work on any server. So they use a topic of their own, and the last producer id
-// that was allocated on this page. Both are kept until the tab is closed.
+// The examples must work on any server. So they use a topic of their own, and the last producer id and snapshot
+// that this page has asked for. All are kept until the tab is closed.
 const storedTopic = storedText("sessionStorage", `oncelog.docs.topic${root}`);
 const storedID = storedText("sessionStorage", `oncelog.docs.pid${root}`);
+const storedSnapshot = storedText("sessionStorage", `oncelog.docs.snapshot${root}`);
 const topic = storedTopic.get() || `docs-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
 storedTopic.set(topic);
 let spec;
@@ -99,6 +100,15 @@ function use(pid, part = spec) {
   }
 }
 
+// A snapshot is named by its topic, partition and offset.
+function useSnapshot(snapshot) {
+  storedSnapshot.set(JSON.stringify(snapshot));
+  const operations = Object.entries(spec.paths).filter(([path]) => path.startsWith("/snapshots/")).flatMap(([, methods]) => Object.values(methods));
+  for (const parameter of operations.flatMap((operation) => operation.parameters).filter((p) => p.in === "path")) {
+    parameter.example = snapshot[parameter.name];
+  }
+}
+
 async function show() {
   spec = JSON.parse((await (await fetch(`${serverURL}/openapi-3.0.json`)).text()).replaceAll('"orders"', JSON.stringify(topic)));
   spec.servers[0].url = serverURL; // even if the proxy does not tell the server its prefix
@@ -108,6 +118,9 @@ async function show() {
   document.getElementById("topic").textContent = topic;
   if (storedID.get() !== "") {
     useProducerID(Number(storedID.get()));
+  }
+  if (storedSnapshot.get() !== "") {
+    useSnapshot(JSON.parse(storedSnapshot.get()));
   }
   const ui = SwaggerUIBundle({
     spec,
@@ -131,6 +144,14 @@ async function show() {
         useProducerID(response.obj.pid);
         ui.specActions.updateJsonSpec(structuredClone(spec));
         replaceProducerID(ui, spec, old, response.obj.pid);
+      }
+      if (response.status === 201 && new URL(response.url).pathname === `${root}/snapshots`) {
+        // Only the page's own topic will do, or the example of a deletion would remove somebody else's snapshot.
+        const own = response.obj.items.find((snapshot) => snapshot.topic === topic);
+        if (own !== undefined) {
+          useSnapshot(own);
+          ui.specActions.updateJsonSpec(structuredClone(spec));
+        }
       }
       return response;
     },
