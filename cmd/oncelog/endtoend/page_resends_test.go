@@ -154,3 +154,33 @@ func TestPageAsksBeforeItFirstResendsADeliveredRecord(t *testing.T) {
 	p.clickButton(shop, "Resend")
 	p.waitForText(shop+" .note", "was delivered")
 }
+
+func TestPageSaysThatALetterWasDismissedDuringItsResend(t *testing.T) {
+	g, p, target := openDeadLetters(t, 3)
+	failOnceDismissed := func(offset string) {
+		g.oncelog("dead-letters", "dismiss", "payments", "shop", "--partition", "0", "--offset", offset)
+		target.respond(http.StatusUnprocessableEntity)
+	}
+
+	p.clickButton(letterRow(0), "Resend")
+	target.awaitResends("0")
+	p.clickButton(letterRow(0), "Dismiss")
+	p.waitForMainText("(cus_0) was dismissed.")
+	target.respond(http.StatusUnprocessableEntity)
+	p.waitForMainText("(cus_0) was dismissed or resent meanwhile. This resend failed (422).")
+	p.wantNoMainText("has failed again")
+	p.checkAppearance("dismissed-during-resend")
+
+	eval[string](p, `location.hash = "#/story/payments/0/1"`)
+	p.clickButton(`[data-consumer="shop"]`, "Resend")
+	target.awaitResends("0", "1")
+	failOnceDismissed("1")
+	p.waitForMainText("Offset 1 of partition 0 was dismissed or resent meanwhile")
+
+	p.visit("#/consumers/payments/shop", "shop – oncelog")
+	p.clickButton("main", "Resend all")
+	target.awaitResends("0", "1", "2")
+	failOnceDismissed("2")
+	p.waitForText("#letters-report", "dismissed or resent meanwhile")
+	p.wantNoMainText("has failed again")
+}

@@ -107,12 +107,15 @@ export function removeQuotes(element) {
  * @param {{isDeadLetter: boolean}} options any other record may never have failed before
  * @returns {HTMLElement}
  */
-export function resendNote(record, { result, attempt, reason }, { isDeadLetter }) {
+export function resendNote(record, { result, attempt, reason, closed }, { isDeadLetter }) {
   const subject = recordSubject(record);
   if (result !== "accepted" && result !== "failed") {
     return h("p", { class: "note wait" }, subject, ` was not sent: ${reason ?? notSent[result]}.`);
   }
   const answer = attempt === null ? "" : ` (${outcome(attempt)})`;
+  if (closed) {
+    return h("p", { class: "note" }, subject, ` was dismissed or resent meanwhile. This resend failed${answer}.`);
+  }
   return result === "accepted"
     ? h("p", { class: "note good" }, subject, ` was delivered${answer}.`)
     : h("p", { class: "note wait" }, subject, ` ${isDeadLetter ? "has failed again" : "could not be resent"}${answer}. `, attempt?.answer && h("samp", null, attempt.answer));
