@@ -129,7 +129,7 @@ func TestPageShowsTheResultOfMovingADistantPartition(t *testing.T) {
 	p.fill("#move-offset", "0")
 	p.clickButton("dialog", "Move")
 
-	p.wantInView("#move-result", "Partition 39 was moved")
+	p.wantInView(`[role="status"] > #move-result`, "Partition 39 was moved")
 }
 
 func (p *page) wantButtons(within string, want ...string) {

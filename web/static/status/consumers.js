@@ -162,7 +162,7 @@ export function consumer(topic, name) {
   let listsRecords = false; // as dead letters or attempts
   const deletions = new Deletions(topic);
   const refresh = () => v.refresh();
-  const report = h("div", { class: "part" });
+  const report = h("div", { class: "part", role: "status" });
   const moveButton = (p) => action("Move…", report, async () => {
     replace(report);
     replace(report, await move(topic, name, p.partition).catch(pastFailure));
