@@ -91,7 +91,7 @@ export function consumerTable({ topics, ...options }) {
     show(items, { more = false, ownOnly, ownOnlyIn, gap, page }) {
       shown = [items, more];
       hint.hidden = !ownOnly;
-      setText(limitation, `This token does not see consumers that belong to other callers${ownOnlyIn === undefined ? "" : ` in ${someTopics(ownOnlyIn)}`}. To show them, the page`);
+      setText(limitation, `This token does not see consumers that belong to other callers${ownOnlyIn === undefined ? "" : ` in ${someTopics(ownOnlyIn)}`}. To show all consumers and pushes, the page`);
       missing.hidden = gap === "";
       setText(missing, gap);
       list.sayIfEmpty(ownOnly || gap !== "" ? "" : options.empty);
