@@ -2670,6 +2670,13 @@ export interface components {
              */
             nextOffset: number;
             /**
+             * @description If the partition was added to its topic, the partitions that have the older records of its keys, in ascending order. Present only if the request has the parameter `parents`, and there are any.
+             * @example [
+             *       0
+             *     ]
+             */
+            parents?: number[];
+            /**
              * Format: int64
              * @description The number of batches that arrived out of order, and are waiting for batches with earlier sequence numbers.
              * @example 0
@@ -3127,7 +3134,7 @@ export interface components {
             held: number;
             /**
              * Format: int64
-             * @description The number of sequence gaps. Each gap counts once, however often the out-of-order batch is retried.
+             * @description The number of sequence gaps, including those that were still open when the server started. Each gap counts once, however often the out-of-order batch is retried.
              * @example 0
              */
             outOfOrder: number;
@@ -3847,7 +3854,7 @@ export interface components {
                 status: number | null;
             } | null;
             /**
-             * @description True if nothing was sent because ifOpen was set, and the record has no open dead letter; otherwise absent.
+             * @description True if ifOpen was set, and the record's dead letter was closed by something other than this resend; otherwise absent. The result is then `gone`, or `failed` if the dead letter was closed while the request was in flight.
              * @example false
              */
             closed?: boolean;
@@ -4497,6 +4504,12 @@ export interface components {
              * @enum {string}
              */
             outcome?: "delivered" | "handled" | "skipped" | "filtered" | "unknown";
+            /**
+             * Format: int64
+             * @description The offset of a record in the partition of waitsFor that a push keeps retrying, and that the wait depends on. Absent if this server is retrying no such record.
+             * @example 12
+             */
+            parentBlockedBy?: number;
             /**
              * @description True if the consumer is a push that is paused, so that it neither delivers nor resends records; otherwise absent.
              * @example false
@@ -6068,6 +6081,8 @@ export interface operations {
                 state?: "active" | "idle" | "refused";
                 /** @description If true, the response also lists the matching producers that have a finding but are not on this page, including those that have stored nothing */
                 withFindings?: boolean;
+                /** @description Only producers that have written to this partition. It needs `topic`, and the items still describe the whole topic */
+                partition?: number;
             };
             header?: never;
             path?: never;
@@ -6137,7 +6152,16 @@ export interface operations {
             400: components["responses"]["MalformedRequest"];
             401: components["responses"]["Unauthenticated"];
             403: components["responses"]["Forbidden"];
-            404: components["responses"]["UnknownTopic"];
+            /** @description `unknown-partition`: The topic has no such partition. `unknown-topic`: There is no such topic. */
+            404: {
+                headers: {
+                    "X-Request-Id": components["headers"]["RequestId"];
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             429: components["responses"]["RateLimited"];
             431: components["responses"]["HeadersTooLarge"];
             500: components["responses"]["Internal"];
@@ -9899,6 +9923,9 @@ export interface operations {
                      *           "earliestOffset": 0,
                      *           "erased": 0,
                      *           "nextOffset": 3,
+                     *           "parents": [
+                     *             0
+                     *           ],
                      *           "parked": 0,
                      *           "partition": 0,
                      *           "producers": 1,
@@ -9947,6 +9974,8 @@ export interface operations {
             query?: {
                 /** @description If true, look up only `earliestOffset` and `nextOffset`, which is much faster on a gateway. `bytes` and `producers` are then 0, and `segments` is empty */
                 boundsOnly?: boolean;
+                /** @description If true, include the field `parents` */
+                parents?: boolean;
             };
             header?: never;
             path: {
@@ -9978,6 +10007,9 @@ export interface operations {
                      *       "earliestOffset": 0,
                      *       "erased": 0,
                      *       "nextOffset": 3,
+                     *       "parents": [
+                     *         0
+                     *       ],
                      *       "parked": 0,
                      *       "partition": 0,
                      *       "producers": 1,
@@ -10995,6 +11027,9 @@ export interface operations {
                      *       "earliestOffset": 0,
                      *       "erased": 0,
                      *       "nextOffset": 3,
+                     *       "parents": [
+                     *         0
+                     *       ],
                      *       "parked": 0,
                      *       "partition": 0,
                      *       "producers": 1,
@@ -11815,6 +11850,7 @@ export interface operations {
                      *           "name": "shop",
                      *           "noWorker": false,
                      *           "outcome": "delivered",
+                     *           "parentBlockedBy": 12,
                      *           "paused": false,
                      *           "push": true,
                      *           "retriedTo": "orders-billing-retry",
