@@ -13,9 +13,6 @@ func OwnerAfterCommit(u *store.Unit, c *store.PositionCommit, isNew bool) string
 	return u.Principal
 }
 
-// FirstOwner is [OwnerAfterCommit] for a new consumer.
-func FirstOwner(u *store.Unit, c *store.PositionCommit) string { return OwnerAfterCommit(u, c, true) }
-
 // NotOwner returns the error for a consumer that belongs to another principal. It does not reveal the owner.
 func NotOwner(topic, consumer string) error {
 	return store.Errorf(store.CodeForbidden, "consumer %q of topic %q belongs to a token with another name; "+
