@@ -12,7 +12,7 @@ func TestOutcomeLendsItsLastRecordOnlyToTheHook(t *testing.T) {
 		var outcomes []producer.BatchOutcome
 		var last producer.Record
 		var ack producer.Ack
-		p := w.producer(producer.WithLinger(time.Minute), producer.WithHook(func(event any) {
+		p := w.producer(producer.WithLinger(time.Minute), producer.WithBatchBytes(1000), producer.WithHook(func(event any) {
 			if outcome, ok := event.(producer.BatchOutcome); ok {
 				outcomes = append(outcomes, outcome)
 				last, ack = outcome.LastRecord()
