@@ -10,6 +10,7 @@ import (
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/input"
+	"github.com/oncelog/oncelog/producer"
 )
 
 // This file protects an import that has neither a name nor idempotency keys. If it stops at a line, the user corrects
@@ -17,7 +18,7 @@ import (
 
 // checkRegularFile reads the rest of std.In without sending anything, if that is a regular file. It leaves the file's
 // offset where it is. It prints the reader's warnings, and changes options so that the import does not repeat them.
-func checkRegularFile(ctx context.Context, std *cli.Stdio, options *input.Options) error {
+func (c *Cmd) checkRegularFile(ctx context.Context, std *cli.Stdio, options *input.Options) error {
 	size := inputSize(std.In)
 	file, isFile := std.In.(*os.File)
 	if !isFile || size == 0 {
@@ -46,7 +47,7 @@ func checkRegularFile(ctx context.Context, std *cli.Stdio, options *input.Option
 	f := &feed{
 		in:          io.NewSectionReader(file, offset, math.MaxInt64),
 		interrupted: ctx.Done(),
-		to:          recordSink{onRecord: func(*input.Record) error { return nil }},
+		to:          recordSink{onRecord: c.checkRecord},
 		bar:         cli.NewByteProgressBar(std, "checking", size-offset),
 		total:       size - offset,
 	}
@@ -54,10 +55,24 @@ func checkRegularFile(ctx context.Context, std *cli.Stdio, options *input.Option
 	return f.run(checking)
 }
 
+// checkRecord fails if the producer would refuse a record that the reader accepts. Only a whole record has fields that the
+// reader does not check, such as headers.
+func (c *Cmd) checkRecord(r *input.Record) error {
+	if input.Format(c.Input) != input.WholeRecords {
+		return nil
+	}
+
+	r.Topic = c.Topic
+	if err := r.Validate(); err != nil {
+		return fmt.Errorf("%v is refused: %w", r.At, err)
+	}
+	return nil
+}
+
 // warnOfSecondRun tells what an import that has failed with err has left in the topic, if anything.
 func (s *recordSender) warnOfSecondRun(w io.Writer, err error) {
 	stored, unknown := s.stored.Load(), s.unknown.Load()
-	if stored+unknown == 0 {
+	if isTopicDeleted := errors.Is(err, producer.CodeUnknownTopic); stored+unknown == 0 || isTopicDeleted {
 		return
 	}
 
@@ -65,7 +80,8 @@ func (s *recordSender) warnOfSecondRun(w io.Writer, err error) {
 	if stored+unknown == 1 {
 		pronoun = "it"
 	}
-	if unknown > 0 || errors.Is(err, errRecordsLost) {
+	mayBeLost := errors.Is(err, errRecordsLost) || errors.Is(err, producer.CodeUnknownPartition)
+	if unknown > 0 || mayBeLost {
 		count = "up to " + count
 	}
 

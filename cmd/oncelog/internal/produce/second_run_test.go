@@ -83,8 +83,11 @@ const secondRunWarning = "the same input would store them again, even if you add
 func TestCorrectedFileIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	rows, objects := "a,b\n"+strings.Repeat("1,2\n", 30), strings.Repeat(`{"a":"1","b":"2"}`+"\n", 30)
+	records := strings.Repeat(`{"value":{"a":"1","b":"2"}}`+"\n", 30)
+	longHeader := `{"value":1,"headers":[{"name":"stack","value":"` + strings.Repeat("x", 9000) + `"}]}`
 
 	for name, c := range map[string]struct{ format, sound, fault string }{
+		"a long header":     {"json", records, longHeader},
 		"NaN":               {"lines", objects, `{"a":NaN}`},
 		"a short row":       {"csv", rows, "1"},
 		"another encoding":  {"csv", rows, "1,Gr\xf6\xdfe"},
@@ -130,7 +133,7 @@ func TestLinesThatAreAppendedAfterTheCheckAreImported(t *testing.T) {
 	var printed strings.Builder
 	std := cli.NewStdio(file, io.Discard, &printed)
 	options := (&Cmd{Input: "csv"}).inputOptions(defaultLimit, std.Err)
-	if err := checkRegularFile(t.Context(), std, &options); err != nil {
+	if err := new(Cmd).checkRegularFile(t.Context(), std, &options); err != nil {
 		t.Fatal(err)
 	}
 
@@ -158,7 +161,7 @@ func TestInterruptEndsTheCheck(t *testing.T) {
 	std := cli.NewStdio(openFileWith(t, "line\n"), io.Discard, io.Discard)
 	options := new(Cmd).inputOptions(defaultLimit, std.Err)
 
-	if err := checkRegularFile(ctx, std, &options); !errors.Is(err, input.ErrInterrupted) {
+	if err := new(Cmd).checkRegularFile(ctx, std, &options); !errors.Is(err, input.ErrInterrupted) {
 		t.Errorf("got %v, want %v", err, input.ErrInterrupted)
 	}
 }
@@ -203,6 +206,7 @@ func TestWarningOfASecondRunClaimsNoUncertainRecord(t *testing.T) {
 	}{
 		{3, io.ErrUnexpectedEOF, "up to 5 records are stored"},
 		{0, errRecordsLost, "up to 2 records are stored"},
+		{0, producer.CodeUnknownTopic, ""},
 	} {
 		var sender recordSender
 		sender.stored.Store(2)
@@ -211,7 +215,7 @@ func TestWarningOfASecondRunClaimsNoUncertainRecord(t *testing.T) {
 		var printed strings.Builder
 		sender.warnOfSecondRun(&printed, c.err)
 
-		if !strings.Contains(printed.String(), c.want) {
+		if !strings.Contains(printed.String(), c.want) || c.want == "" && printed.Len() > 0 {
 			t.Errorf("got %q, want %q", printed.String(), c.want)
 		}
 	}
