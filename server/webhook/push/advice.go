@@ -20,7 +20,7 @@ func (f *Failure) describeImpact() string {
 	case f.context.windowFull:
 		text = "The push keeps trying, but its window is full, so all later records of the partition wait."
 	default:
-		text = "The push keeps trying, and within a partition, only later records with the same key wait."
+		text = "The push keeps trying, and in a failing record's own partition, only later records with the same key wait."
 	}
 	if f.context.breakerOpen {
 		text += breakerAdvice

@@ -109,7 +109,7 @@ func (p *Push) explainFailingRecords() Verdict {
 		}
 	}
 
-	const holdsUp = "The push keeps trying, and within a partition, only later records with the same key wait."
+	const holdsUp = "The push keeps trying, and in a failing record's own partition, only later records with the same key wait."
 	if p.LastAccepted.IsZero() && p.EndlessWait == nil {
 		return Verdict{
 			Reason: r.describeFailures(),
