@@ -61,6 +61,7 @@ func TestOutageMakesNoEarlyDeadLettersWhileAnAddedPartitionWaits(t *testing.T) {
 	closeConnection := func(http.ResponseWriter, *received) { panic(http.ErrAbortHandler) }
 	outages := map[string]func(w *webhookEnv){
 		"503":    func(w *webhookEnv) { w.refuseKeys(0, http.StatusServiceUnavailable, "k0") },
+		"502":    func(w *webhookEnv) { w.refuseKeys(0, http.StatusBadGateway, "k0") },
 		"closed": func(w *webhookEnv) { w.respondWith(closeConnection) },
 		"unreachable": func(w *webhookEnv) {
 			w.respondWith(closeConnection) // for the connections that are open

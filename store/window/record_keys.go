@@ -84,12 +84,30 @@ func (w *Window) isKeyAtFault(offset int64) bool {
 // the record is before awaitedOffset, which the partition must reach before added partitions can start. The server
 // reports that offset, which is 0 if no partition waits. Look it up only if [Window.DependsOnAwaitedOffset].
 func (w *Window) ShouldGiveUpEarly(offset, awaitedOffset int64) bool {
-	return w.isKeyAtFault(offset) && (w.Room() == 0 || offset < awaitedOffset)
+	if w.Room() == 0 {
+		return w.isKeyAtFault(offset)
+	}
+	return offset < awaitedOffset && w.DependsOnAwaitedOffset(offset)
 }
 
 // DependsOnAwaitedOffset reports whether the awaited offset decides the result of [Window.ShouldGiveUpEarly].
 func (w *Window) DependsOnAwaitedOffset(offset int64) bool {
-	return w.isKeyAtFault(offset) && w.Room() > 0
+	return w.isKeyAtFault(offset) && w.Room() > 0 && !w.hasNewFailingKey()
+}
+
+// hasNewFailingKey reports whether a key has begun to fail since the latest success. That success then no longer rules out
+// an outage, which must not turn a whole backlog into dead letters.
+func (w *Window) hasNewFailingKey() bool {
+	for _, k := range w.keys {
+		failingSince := k.failingSinceAttempt
+		if failingSince == 0 && k.first.failures > 0 {
+			failingSince = k.first.firstFailedAtAttempt
+		}
+		if failingSince >= w.newestAcceptedAttempt {
+			return true
+		}
+	}
+	return false
 }
 
 // Key summarises the unfinished records that have one record key.

@@ -1,6 +1,9 @@
 package push
 
-import "time"
+import (
+	"net/http"
+	"time"
+)
 
 // awaitedLookupInterval is how long all failures share one lookup of the offsets for which added partitions wait.
 const awaitedLookupInterval = time.Second
@@ -11,9 +14,10 @@ const awaitedLookupInterval = time.Second
 // The lease cannot carry this offset, because the wait may begin later: when the topic grows, or when an added
 // partition gets its first record.
 func (pp *partitionPusher) lookUpAwaitedOffset(cfg *activeConfig, a *Attempt) int64 {
-	// A failed connection says nothing about the key. If it counted, a target that goes down after one success would
-	// turn the backlog into dead letters.
-	mayBeKeysFault := a.mayBeCausedByRecord() || a.noResponseCause == causeTimeout
+	// A failed connection says nothing about the key, even if it is a proxy's. If it counted, a target that goes down
+	// after one success would turn the backlog into dead letters.
+	isProxysFailedConnection := a.Status == http.StatusBadGateway || a.Status == http.StatusGatewayTimeout
+	mayBeKeysFault := a.mayBeCausedByRecord() && !isProxysFailedConnection || a.noResponseCause == causeTimeout
 	if a.Delivered() || !mayBeKeysFault || pp.inOrder || !cfg.target.canGiveUp() {
 		return 0
 	}
