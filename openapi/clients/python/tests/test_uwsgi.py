@@ -165,6 +165,16 @@ class UwsgiTest(Case):
         self.send(0, 1)
         self.assert_stop_runs_programs_exit_function()
 
+    def test_programs_exit_function_after_a_request_that_has_begun_during_the_stop(self):
+        self.start("--master", while_loading=OWN_EXIT)
+        self.send(0)
+
+        self.uwsgi.terminate()
+        time.sleep(0.5)
+        self.begin_request(f"log.send({self.name!r}, 1); time.sleep(0.1)")
+
+        self.assert_stop_runs_programs_exit_function()
+
     def test_programs_exit_function_with_gevent(self):
         self.start(*GEVENT, while_loading=OWN_EXIT)
         self.send(0, 1)
