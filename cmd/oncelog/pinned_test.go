@@ -226,7 +226,8 @@ func (rig *pinnedRig) produce(flags, text string) string {
 	args := append([]string{"produce", "t", "--url", rig.url}, strings.Fields(flags)...)
 	code := run(rig.t.Context(), args, in, io.Discard, &stderr)
 
-	_, failure, _ := strings.Cut(stderr.String(), "not all lines are stored")
+	printed := strings.Replace(stderr.String(), "nothing was stored", "not all lines are stored", 1)
+	_, failure, _ := strings.Cut(printed, "not all lines are stored")
 	failure, _, _ = strings.Cut(failure, " [") // the id of the request follows
 	return fmt.Sprintf("exit %d%s", code, strings.TrimSpace(failure))
 }
