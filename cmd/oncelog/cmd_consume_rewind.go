@@ -15,10 +15,12 @@ import (
 var errConsumerHasGoneOn = errors.New("another program has used the consumer in that partition since")
 
 // giveBackRecord moves a stopped consumer back to the record at which the reader of its pipe may have failed. If it
-// cannot, its error names that record.
-func giveBackRecord(ctx context.Context, client *producer.Client, c *consumer.Consumer, record *producer.Stored) error {
+// cannot, its error names that record. ownGeneration is that of the command's last lease in the record's partition.
+func giveBackRecord(
+	ctx context.Context, client *producer.Client, c *consumer.Consumer, record *producer.Stored, ownGeneration int64,
+) error {
 	partition, offset := *record.Partition, record.Offset
-	err := c.Retry(ctx, func() error { return rewindIfUntouched(ctx, client, c, partition, offset) })
+	err := c.Retry(ctx, func() error { return rewindIfUntouched(ctx, client, c, partition, offset, ownGeneration) })
 	if err == nil {
 		return nil
 	}
@@ -31,7 +33,9 @@ func giveBackRecord(ctx context.Context, client *producer.Client, c *consumer.Co
 
 // rewindIfUntouched moves a consumer back to an offset, if the record there is still the last one that it has committed
 // in the partition. Any other rewind would repeat the records of another member, or undo a seek.
-func rewindIfUntouched(ctx context.Context, client *producer.Client, c *consumer.Consumer, partition int, offset int64) error {
+func rewindIfUntouched(
+	ctx context.Context, client *producer.Client, c *consumer.Consumer, partition int, offset, ownGeneration int64,
+) error {
 	state, err := client.Consumer(ctx, c.Topic, c.Name)
 	if err != nil {
 		return err
@@ -44,7 +48,12 @@ func rewindIfUntouched(ctx context.Context, client *producer.Client, c *consumer
 	if position.NextOffset <= offset {
 		return nil
 	}
-	if position.Holder != nil || position.Done != "" || position.Generation == nil {
+	if position.Done != "" || position.Generation == nil {
+		return errConsumerHasGoneOn
+	}
+
+	// The command still has its lease if the server was away when it stopped.
+	if isLeasedToAnother := position.Holder != nil && *position.Generation != ownGeneration; isLeasedToAnother {
 		return errConsumerHasGoneOn
 	}
 

@@ -42,13 +42,22 @@ func (c Consumer) RunWithProgress(
 	})
 }
 
+type generationKey struct{}
+
+// LeaseGeneration returns the generation of the lease under which a handler of [Consumer.RunWithProgress] has got its
+// records, given the context of that call. For any other context, it returns 0.
+func LeaseGeneration(ctx context.Context) int64 {
+	generation, _ := ctx.Value(generationKey{}).(int64)
+	return generation
+}
+
 // handleBatchWithProgress passes a batch to the handler, and records which of its records the handler has marked.
 func (s *serialDispatcher) handleBatchWithProgress(b *handlerBatch, handle progressHandler) {
 	var marked atomic.Int64
 	markHandled := func(count int) { marked.Store(int64(min(max(count, 0), len(b.records)))) }
 
 	began := time.Now()
-	call, endCall := context.WithCancel(b.source.handlerCtx)
+	call, endCall := context.WithCancel(context.WithValue(b.source.handlerCtx, generationKey{}, b.source.generation))
 	defer endCall()
 	go s.commitProgressDuring(call, *b, &marked)
 	b.err = handle(call, slices.Clone(b.records), markHandled) // the handler may reorder the slice

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/oncelog/oncelog/openapi"
@@ -118,6 +119,37 @@ func claimNextRecord(t *testing.T, g *serverProcess) {
 	claims, err := g.client.Claim(t.Context(), "t", "c", openapi.ClaimRequest{Member: "other"})
 	if err != nil || len(claims) != 1 {
 		t.Errorf("Claim = %+v, %v; want the partition", claims, err)
+	}
+}
+
+func TestConsumeGivesBackItsLastRecordAlthoughItsReleaseHasFailed(t *testing.T) {
+	t.Parallel()
+	g := newServerProcess(t)
+	g.createTopic("t", 1, openapi.TopicConfig{})
+
+	// Only a claim releases a lease, so the first one stays.
+	var hasClaimed atomic.Bool
+	url := startInterceptingProxy(t, g, func(w http.ResponseWriter, r *http.Request) bool {
+		isRefused := strings.HasSuffix(r.URL.Path, "/claim") && hasClaimed.Swap(true)
+		if isRefused {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		return isRefused
+	})
+
+	g.appendTexts("t", "a")
+	c := startConsumeIntoPipe(t, g, openPipe, "--url", url)
+	c.wantLine("a")
+	eventually(t, func() error {
+		at, err := g.client.Consumer(t.Context(), "t", "c")
+		return errorUnless(err == nil && at.Lag == 0, "Consumer = %+v, %v; want no lag", at, err)
+	})
+
+	must(t, c.stdoutPipe.Close())
+	c.wait(exitFailure)
+
+	if position := wantPositionOfFirstPartition(t, g, 0); position.Holder == nil {
+		t.Error("the partition is free, want the command's lease to remain")
 	}
 }
 
