@@ -234,11 +234,22 @@ export class Window {
      * partition must reach before added partitions can start.
      */
     shouldGiveUpEarly(offset, awaitedOffset) {
-        return this.isKeyAtFault(offset) && (this.room === 0 || offset < awaitedOffset);
+        if (this.room === 0)
+            return this.isKeyAtFault(offset);
+        return offset < awaitedOffset && this.dependsOnAwaitedOffset(offset);
     }
     /** Tells whether the awaited offset decides the result of `shouldGiveUpEarly`. */
     dependsOnAwaitedOffset(offset) {
-        return this.isKeyAtFault(offset) && this.room > 0;
+        return this.isKeyAtFault(offset) && this.room > 0 && !this.#hasNewFailingKey();
+    }
+    /** Tells whether a key has begun to fail since the latest success, which then no longer rules out an outage. */
+    #hasNewFailingKey() {
+        for (const { first, failingSinceAttempt } of this.#keys.values()) {
+            const failingSince = failingSinceAttempt || (first.failures > 0 ? first.firstFailedAtAttempt : 0);
+            if (failingSince >= this.#newestAcceptedAttempt)
+                return true;
+        }
+        return false;
     }
     /** Closes the circuit breaker. */
     closeBreaker() {

@@ -78,7 +78,7 @@ export declare class Claims {
     noteRenewed(lease: PartitionLease): void;
     /** Marks a lease as lost, because its commit has failed. */
     noteLost(lease: PartitionLease, error: Error): void;
-    /** Tells whether the consumer has a partition with records that no worker holds. It asks only once, and returns false on failure. */
+    /** Tells whether the consumer has a partition with records that a worker could claim. It asks only once, and returns false on failure. */
     isWorkLeft(): Promise<boolean>;
     positions(deadline: number, signal: AbortSignal): Promise<Schemas["ConsumerPosition"][]>;
 }

@@ -183,10 +183,10 @@ class Claims {
         lease.markLost(error);
         this.#condition.notify();
     }
-    /** Tells whether the consumer has a partition with records that no worker holds. It asks only once, and returns false on failure. */
+    /** Tells whether the consumer has a partition with records that a worker could claim. It asks only once, and returns false on failure. */
     async isWorkLeft() {
         const positions = await this.positions(0, this.#job.stop).catch(() => []);
-        return positions.some(({ lag, holder }) => lag > 0 && holder === null);
+        return positions.some(({ lag, holder, waitsFor }) => lag > 0 && holder === null && !waitsFor);
     }
     async positions(deadline, signal) {
         return (await this.#job.server.call("GET", this.url, { expectsField: "partitions", deadline, signal })).partitions;
