@@ -9,7 +9,6 @@ import (
 )
 
 func TestPageSaysThatAddedPartitionsWaitForAFailingRecord(t *testing.T) {
-	skipPageTestOnKafka(t, "holds no added partition back")
 	g := newPageServer(t, "--push-allow", "127.0.0.1")
 	g.createTopic("orders", 1, openapi.TopicConfig{})
 	g.appendEvents("orders", 20)
@@ -40,7 +39,6 @@ func TestPageSaysThatAddedPartitionsWaitForAFailingRecord(t *testing.T) {
 }
 
 func TestPageSaysToMoveTheParentOfAnAddedPartitionFirst(t *testing.T) {
-	skipPageTestOnKafka(t, "holds no added partition back")
 	g := newPageServer(t)
 	g.createTopic("orders", 2, openapi.TopicConfig{})
 	g.appendRecords("orders", 0, textRecord("placed"))

@@ -3,7 +3,6 @@ package endtoend
 import "testing"
 
 func TestPageSaysWhichPartitionWaits(t *testing.T) {
-	skipPageTestOnKafka(t, "holds no added partition back")
 	g := newPageServer(t)
 	growBehindConsumer(g)
 	const wait = "waits until partition 0 reaches offset 2"

@@ -277,7 +277,7 @@ async def full_window_gives_up_early_on_a_failing_key(s):
     assert min(s.attempts[record] for record in letters) < 8, "every record got all of its attempts"
 
 
-@scenario("push", "asyncio", gateway=False, slow="never")
+@scenario("push", "asyncio", slow="never")
 async def failing_key_is_given_up_early_once_an_added_partition_waits_for_it(s):
     """The wait begins while the lease is held. Before and after it, each bad record gets all of its attempts."""
 
