@@ -30,6 +30,14 @@ async def play(history, driver):
         await Player(history, driver, server, proxy).play()
 
 
+async def is_proxy_overloaded():
+    """Pauses, and tells whether the event loop lags so much that an impatient client may get no response in time."""
+    pause, loop = 0.1, asyncio.get_running_loop()
+    began = loop.time()
+    await asyncio.sleep(pause)
+    return loop.time() - began > 1.5 * pause
+
+
 class Player:
     def __init__(self, history, driver, server, proxy):
         self.history, self.driver, self.server, self.proxy = history, driver, server, proxy
@@ -72,9 +80,11 @@ class Player:
         await self.operate(Create(self.scenario.partitions or self.scenario.auto_create or 1))
         self.timeout = PATIENT_TIMEOUT  # on a busy machine, one impatient client after another could stop
 
+        overloaded_rounds = 0
         while failures := (await self.write(Write(records=8))).failures:
-            await asyncio.sleep(0.1)
-            if self.scenario.producer != "unnamed" or any(call.error.stopped for call in failures):
+            overloaded_rounds += await is_proxy_overloaded()
+            is_too_impatient = self.scenario.impatient and overloaded_rounds >= 10
+            if self.scenario.producer != "unnamed" or any(call.error.stopped for call in failures) or is_too_impatient:
                 await self.close()
                 await self.open()
 
