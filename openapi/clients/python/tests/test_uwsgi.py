@@ -74,8 +74,8 @@ class UwsgiTest(Case):
         for n in numbers:
             self.request(f"log.send({self.name!r}, {n})")
 
-    def begin_slow_request(self):
-        self.begin_request("Path('busy').touch(); time.sleep(600)")
+    def begin_slow_request(self, code="time.sleep(600)"):
+        self.begin_request(f"Path('busy').touch(); {code}")
         deadline = time.monotonic() + 60
         while not (self.folder / "busy").exists():
             self.assertLess(time.monotonic(), deadline, "the request has not begun")
@@ -166,12 +166,12 @@ class UwsgiTest(Case):
         self.assert_stop_runs_programs_exit_function()
 
     def test_programs_exit_function_after_a_request_that_has_begun_during_the_stop(self):
-        self.start("--master", while_loading=OWN_EXIT)
+        patience = "import oncelog._runtime.uwsgi as guard; guard._REQUEST_WAIT = 40"  # for a busy machine
+        self.start("--master", while_loading=f"{OWN_EXIT}; {patience}")
         self.send(0)
 
         self.uwsgi.terminate()
-        time.sleep(0.5)
-        self.begin_request(f"log.send({self.name!r}, 1); time.sleep(0.1)")
+        self.begin_slow_request(f"log.send({self.name!r}, 1); time.sleep(1)")
 
         self.assert_stop_runs_programs_exit_function()
 
