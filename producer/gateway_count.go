@@ -45,7 +45,9 @@ func newCountValidity(from time.Time, maxAge time.Duration) *countValidity {
 }
 
 // needsRenewal reports whether it is time for the next lookup. A nil v stands for a count that does not expire.
-func (v *countValidity) needsRenewal() bool { return v != nil && (v.isDue.Load() || v.isExpired.Load()) }
+func (v *countValidity) needsRenewal() bool {
+	return v != nil && (v.isDue.Load() || v.isExpired.Load())
+}
 
 // startCountValidity takes note of a successful lookup that began at askedAt. The caller must hold p.mu.
 func (p *Producer) startCountValidity(t *topicMetadata, askedAt time.Time) {

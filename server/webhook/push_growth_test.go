@@ -39,6 +39,7 @@ func (w *webhookEnv) blameFirstKey(status int) {
 }
 
 func TestFailingKeyIsGivenUpEarlyWhileAnAddedPartitionWaits(t *testing.T) {
+	t.Parallel()
 	for _, status := range []int{http.StatusNotFound, http.StatusInternalServerError} {
 		t.Run(http.StatusText(status), func(t *testing.T) {
 			withWebhookEnv(t, 1, func(w *webhookEnv) {
@@ -58,6 +59,7 @@ func TestFailingKeyIsGivenUpEarlyWhileAnAddedPartitionWaits(t *testing.T) {
 }
 
 func TestOutageMakesNoEarlyDeadLettersWhileAnAddedPartitionWaits(t *testing.T) {
+	t.Parallel()
 	closeConnection := func(http.ResponseWriter, *received) { panic(http.ErrAbortHandler) }
 	outages := map[string]func(w *webhookEnv){
 		"503":    func(w *webhookEnv) { w.refuseKeys(0, http.StatusServiceUnavailable, "k0") },
@@ -87,6 +89,7 @@ func TestOutageMakesNoEarlyDeadLettersWhileAnAddedPartitionWaits(t *testing.T) {
 }
 
 func TestFindingSaysHowToEndAWaitInWhichNothingCanBeAccepted(t *testing.T) {
+	t.Parallel()
 	for name, keys := range map[string]int{"one key": 1, "so many keys that the target is blamed": 3} {
 		t.Run(name, func(t *testing.T) {
 			withWebhookEnv(t, 1, func(w *webhookEnv) {
