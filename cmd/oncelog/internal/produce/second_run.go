@@ -31,7 +31,8 @@ func (c *Cmd) checkRegularFile(ctx context.Context, std *cli.Stdio, options *inp
 		return nil
 	}
 
-	// Both passes give the same warnings in the same order, so a count is enough to tell those of appended lines.
+	// Both passes give the same warnings in the same order, so the import skips as many as the check has
+	// printed. Any further ones are about lines that were appended since.
 	warn, printed := options.Warn, 0
 	checking := *options
 	checking.Warn = func(text string) {
