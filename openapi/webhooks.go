@@ -105,8 +105,8 @@ type PushRequest struct {
 	// Where a new consumer starts: earliest, latest, -N for N records before the end, or a time. A time is
 	// compared with when records arrived at the server, not with their own timestamps.
 	From string `json:"from,omitzero" default:"earliest"`
-	// Restricts which records are sent. It maps selectors (key, header:{name} or body:{JSON pointer}) to lists
-	// of allowed values, and a record must match one value for every selector. A value that ends in * matches
+	// Restricts which records are sent. It maps places (key, header:{name} or body:{JSON pointer}) to lists
+	// of allowed values, and a record must match one value for every place. A value that ends in * matches
 	// as a prefix.
 	Filter map[string][]string `json:"filter,omitzero"`
 	// How long the server waits for the target's response, in milliseconds.

@@ -16,8 +16,8 @@ type UpdatePushRequest struct {
 	Headers map[string]*string `json:"headers,omitzero"`
 	// The names of the record headers that are forwarded as HTTP headers. The list replaces the stored one.
 	ForwardHeaders []string `json:"forwardHeaders,omitzero"`
-	// Changes to the record filter, by selector (key, header:{name} or body:{JSON pointer}). A list sets a
-	// selector's allowed values, and null removes the selector. Other selectors are kept. Header names are
+	// Changes to the record filter, by place (key, header:{name} or body:{JSON pointer}). A list sets a
+	// place's allowed values, and null removes the place. Other places are kept. Header names are
 	// case-insensitive.
 	Filter map[string]*[]string `json:"filter,omitzero"`
 	// How long the server waits for the target's response, in milliseconds.
