@@ -35,7 +35,7 @@ func TestPageSaysThatAddedPartitionsWaitForAFailingRecord(t *testing.T) {
 	p.waitUntil(`document.querySelector('[data-label="State"]').checkVisibility()`)
 	g.oncelog("consumers", "seek", "orders", "shop", "--partition", "0", "--to", "20")
 	p.waitUntil(`!document.querySelector('[data-label="State"]').checkVisibility()`)
-	p.wantNoMainText("holds up")
+	p.waitUntil(`!document.querySelector("main").innerText.includes("holds up")`)
 }
 
 func TestPageSaysToMoveTheParentOfAnAddedPartitionFirst(t *testing.T) {
