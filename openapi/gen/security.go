@@ -19,7 +19,7 @@ func securitySchemes() openapi3.SecuritySchemes {
 			Scheme: "bearer",
 			Description: "A token from `oncelog token create`, or a JWT of an issuer to which that command has granted access. " +
 				"It has one or more of the scopes produce, " +
-				"consume and admin (which includes the others), " +
+				"consume, inspect and admin (which includes the others), " +
 				"and may be limited to topics with certain prefixes. " +
 				"Not needed if the server runs without access control.",
 		}},
