@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -144,49 +143,32 @@ func TestRefusedClaimIsNoWorker(t *testing.T) {
 	}, withStuckAfter)
 }
 
-func TestScheduledConsumersOfOlderReleasesStayScheduled(t *testing.T) {
+// Release 0.7 stored a negative creditMs for a scheduled job, in the setting that has its worker's last-seen time.
+func TestScheduledConsumerOfRelease07CanBeMarkedAgain(t *testing.T) {
 	t.Parallel()
 	runInBubble(t, func(t *testing.T, s *server.Server, st *memory.Store) {
 		s.Drain()
 		topic, _ := st.Topic(t.Context(), "t")
-		want := map[string]bool{
-			"nightly": true, "forward-anna": true, "copy-6f1d0b2a9c3e4d58": true, "steady": false, "copy-editor": false,
+		if _, err := st.Claim(t.Context(), store.Claim{Topic: "t", Consumer: "c", Member: "m", TTL: time.Second}); err != nil {
+			t.Fatal(err)
 		}
-		for name := range want {
-			if _, err := st.Claim(t.Context(), store.Claim{
-				Topic: "t", Consumer: name, Member: "m", TTL: time.Second,
-			}); err != nil {
-				t.Fatal(err)
-			}
+		if err := st.PutSetting(t.Context(), store.Setting{
+			Topic: "t", TopicID: topic.ID, Name: "workers/c", Value: []byte(`{"until":"2000-01-01T00:00:00Z","creditMs":-5000}`),
+		}); err != nil {
+			t.Fatal(err)
 		}
 
-		for name, credit := range map[string]int{"nightly": -5000, "steady": 5000} {
-			value := fmt.Appendf(nil, `{"until":"2000-01-01T00:00:00Z","creditMs":%d}`, credit)
-			if err := st.PutSetting(t.Context(), store.Setting{
-				Topic: "t", TopicID: topic.ID, Name: "workers/" + name, Value: value,
-			}); err != nil {
-				t.Fatal(err)
-			}
+		s = newServerOnStore(t, st)
+		appendRecords(t, s, 1)
+		time.Sleep(2 * stuckAfter)
+		described := serveJSON(s, http.MethodGet, "/topics/t/consumers/c", "").Body.String()
+		if !strings.Contains(described, `"workerSeenAt":"2000-01-01T00:00:00`) {
+			t.Errorf("consumer = %s, want the stored time of its last worker", described)
 		}
+		wantFindings(t, nextStatus(t, s), "attention", workersStoppedFinding)
 
-		restart := func() {
-			t.Helper()
-			s.Drain()
-			s = newServerOnStore(t, st)
-			time.Sleep(stuckAfter)
-			for name, scheduled := range want {
-				if isScheduled(t, s, name) != scheduled {
-					t.Errorf("%s: scheduled = %t, want %t", name, !scheduled, scheduled)
-				}
-			}
-		}
-
-		restart()
-		runWorker(t, s, "forward-new", time.Second, 0, 0)
-		runWorker(t, s, "nightly", 3*stuckAfter, 0, 25_000)
-		setScheduled(t, s, "forward-anna", false)
-		want["forward-new"], want["forward-anna"] = false, false
-		restart()
+		setScheduled(t, s, "c", true)
+		wantFindings(t, nextStatus(t, s), "ok")
 	}, withStuckAfter)
 }
 

@@ -24,16 +24,16 @@ func (w *Watcher) resolveSettingsKey(
 
 // Describe fills in the IdleWorkers, WorkerSeenAt and Scheduled fields of a consumer's summary.
 func (w *Watcher) Describe(ctx context.Context, c *openapi.ConsumerSummary) {
-	var stored consumerSettings
+	var storedLastSeen time.Time
 	if st, _ := w.config.State(); st != nil {
 		// If the stored settings cannot be loaded, report only what this server has in memory.
 		id, _ := w.resolveSettingsKey(ctx, st, c.Topic, c.Name)
-		stored, c.Scheduled = w.settings.get(id)
+		storedLastSeen, c.Scheduled = w.settings.workerLastSeen(id), w.settings.isScheduled(id)
 	}
 
 	w.workers.withWorkerActivity(consumerName{c.Topic, c.Name}, func(p *workerActivity) {
 		c.IdleWorkers = p.countIdleWorkers(w.config.Now())
-		c.WorkerSeenAt = codec.TimeOrNil(latestTime(p.lastSeen, stored.lastSeen.Until))
+		c.WorkerSeenAt = codec.TimeOrNil(latestTime(p.lastSeen, storedLastSeen))
 	})
 }
 
@@ -45,7 +45,7 @@ func (w *Watcher) SetScheduled(ctx context.Context, st store.Engine, topic, cons
 		return err
 	}
 	defer w.outdated.Store(true)
-	return w.settings.setScheduledJobFlag(ctx, id, scheduled)
+	return w.settings.setScheduled(ctx, id, scheduled)
 }
 
 // Forget drops all state of a deleted consumer, so that a new consumer with the same name is not mistaken for a

@@ -78,7 +78,6 @@ type Watcher struct {
 	// The remaining fields need no lock, because only scans use them and scans never overlap.
 	lagging          map[consumerName]*lagTracker
 	lookups          lookupScheduler
-	listedAll        bool // whether any scan has succeeded in listing all consumers
 	lastScanEnd      time.Time
 	lastScanDuration time.Duration
 }
