@@ -139,9 +139,10 @@ func (a *azureContainer) List(ctx context.Context, prefix, after string, limit i
 	return a.listPages(prefix, after, limit, func(q listPageQuery) ([]Entry, string, error) {
 		page, err := a.client.NewListBlobsFlatPager(&container.ListBlobsFlatOptions{
 			Prefix:     nilIfEmpty(q.prefix),
+			StartFrom:  nilIfEmpty(q.from),
 			Marker:     nilIfEmpty(q.token),
 			MaxResults: new(int32(q.maxResults)),
-		}).NextPage(context.WithValue(ctx, listStartNameContextKey{}, q.from))
+		}).NextPage(ctx)
 		if err != nil {
 			return nil, "", a.translateError(err)
 		}

@@ -24,23 +24,12 @@ import (
 // the account's region.
 const azureVersion = "2026-02-06"
 
-// listStartNameContextKey is the context key for the blob name at which a listing should start.
-type listStartNameContextKey struct{}
-
-// azureRequestPolicy is an SDK pipeline policy that pins the API version and adds the startFrom parameter to
-// list requests. It runs before a request is signed.
-//
-// azblob 1.8.0 silently drops its own StartFrom option, so every check for the end of the log would list the
-// whole log. Later releases send the option, but add Apache Arrow to the binary.
-type azureRequestPolicy struct{}
+// azureVersionPolicy is an SDK pipeline policy that requests azureVersion. It runs before a request is signed.
+type azureVersionPolicy struct{}
 
 // Do implements [policy.Policy].
-func (azureRequestPolicy) Do(r *policy.Request) (*http.Response, error) {
-	raw := r.Raw()
-	raw.Header["x-ms-version"] = []string{azureVersion} // Header.Set would not replace the SDK's lower-case key
-	if from, _ := raw.Context().Value(listStartNameContextKey{}).(string); from != "" {
-		raw.URL.RawQuery += "&startFrom=" + strings.ReplaceAll(url.QueryEscape(from), "+", "%20")
-	}
+func (azureVersionPolicy) Do(r *policy.Request) (*http.Response, error) {
+	r.Raw().Header["x-ms-version"] = []string{azureVersion} // Header.Set would not replace the SDK's lower-case key
 	return r.Next()
 }
 
@@ -73,7 +62,7 @@ func openAzure(address string, o *Options) (Bucket, error) {
 	options := &container.ClientOptions{ClientOptions: policy.ClientOptions{
 		Transport:                       transport.client(0),
 		Retry:                           noRetries,
-		PerCallPolicies:                 []policy.Policy{azureRequestPolicy{}},
+		PerCallPolicies:                 []policy.Policy{azureVersionPolicy{}},
 		InsecureAllowCredentialWithHTTP: endpoint.Scheme == "http",
 	}}
 
