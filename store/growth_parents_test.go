@@ -33,6 +33,20 @@ func TestEveryPossibleParentComesInAnEarlierRound(t *testing.T) {
 	}
 }
 
+func TestParentsOfLeavesOutEmptyAndRepeatedParents(t *testing.T) {
+	t.Parallel()
+	growths := &store.Growths{{5, 0}, {7, 2, 3, 4}} // from 2 to 4 partitions, and then to 8
+
+	for partition, want := range [][]int{0: nil, 1: nil, 2: {0}, 3: nil, 4: {0}, 5: {1}, 6: {0, 2}, 7: {3}} {
+		if got := growths.ParentsOf(partition); !slices.Equal(got, want) {
+			t.Errorf("partition %d has the parents %v, want %v", partition, got, want)
+		}
+	}
+	if got := (*store.Growths)(nil).ParentsOf(1); got != nil {
+		t.Errorf("without a growth, the parents are %v, want none", got)
+	}
+}
+
 func TestAwaitedOffsetsAreTheHighestThatAnyPartitionWaitsFor(t *testing.T) {
 	t.Parallel()
 	c := store.Consumer{Partitions: make([]store.ConsumerPosition, 6)}
