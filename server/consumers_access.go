@@ -2,9 +2,11 @@ package server
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 
 	"github.com/oncelog/oncelog/server/access"
+	"github.com/oncelog/oncelog/server/internal/problem"
 	"github.com/oncelog/oncelog/server/internal/request"
 	"github.com/oncelog/oncelog/store"
 )
@@ -68,7 +70,7 @@ func (s *Server) checkMayChangePush(
 	if c.Owner != "" {
 		return nil
 	}
-	return store.Errorf(store.CodeForbidden,
+	return problem.ScopeMissing(fmt.Sprintf(
 		"consumer %q of topic %q has a push and no owner, so only a token with the scope admin may change it",
-		consumer, topic)
+		consumer, topic))
 }

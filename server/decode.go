@@ -161,7 +161,7 @@ func toValidationProblem(err error) error {
 	for _, f := range fields {
 		errs = append(errs, openapi.MemberError{Pointer: "/" + f.Field(), Detail: validationMessage(f)})
 	}
-	return problem.Members(store.CodeInvalidArgument, errs)
+	return problem.Members(store.CodeInvalidArgument, errs...)
 }
 
 func validationMessage(f validator.FieldError) string {

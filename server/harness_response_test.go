@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -63,6 +64,11 @@ func (a *response) wantProblem(code string) openapi.Problem {
 	wantField("presence of Retry-After", a.header.Get("Retry-After") != "", want.RetryAfter > 0)
 	if p.Detail == "" || p.Instance == "" || p.RequestID == "" {
 		a.t.Fatalf("got %s, want a detail, an instance and a requestId", a.body)
+	}
+
+	isListed := slices.ContainsFunc(want.Reasons, func(r openapi.ProblemReason) bool { return r.Name == p.Reason })
+	if p.Reason != "" && !isListed {
+		a.t.Fatalf("the page of the code does not list the reason: %s", a.body)
 	}
 
 	return p

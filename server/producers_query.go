@@ -94,12 +94,12 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	}
 	p.key = producerSortKeys[p.sort]
 	if p.key == nil {
-		q.addError("sort", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerSortKeys)), ", "))
+		q.addValueError("sort", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerSortKeys)), ", "))
 	}
 	if order, ok := q.stringParam("order"); order == "desc" {
 		p.sign = -1
 	} else if ok && order != "asc" {
-		q.addError("order", "must be asc or desc")
+		q.addValueError("order", "must be asc or desc")
 	}
 
 	if v, ok := q.stringParam("topic"); ok {
@@ -118,7 +118,7 @@ func (q *queryParser) parseProducerListQuery() *producerListQuery {
 	if v, ok := q.stringParam("state"); ok {
 		p.state, p.stateFilter = v, producerStateFilters[v]
 		if p.stateFilter == nil {
-			q.addError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
+			q.addValueError("state", "must be one of "+strings.Join(slices.Sorted(maps.Keys(producerStateFilters)), ", "))
 		}
 	}
 	p.withFindings = q.boolParam("withFindings")

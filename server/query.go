@@ -20,6 +20,8 @@ type queryParser struct {
 	errs     []openapi.MemberError
 	known    [maxQueryParams]string // known[:numKnown] are the parameter names that the handler has asked for
 	numKnown int
+
+	hasTooManyParams bool
 }
 
 type queryParam struct {
@@ -39,7 +41,7 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 		// Reject an excessive query early, because each parameter takes time to parse and may add an error to
 		// the response.
 		if n > maxQueryParams {
-			q.addError("", "the query has more than "+strconv.Itoa(maxQueryParams)+" parameters")
+			q.hasTooManyParams = true
 			return q
 		}
 		q.params = make([]queryParam, 0, n)
@@ -71,13 +73,18 @@ func parseQuery(raw string, repeatable ...string) queryParser {
 	return q
 }
 
-// addError records what is wrong with a parameter. An empty value usually comes from an unset variable, which the
-// sender would not suspect from the rule alone, so the error then says that too.
+// addError records what is wrong with a parameter.
 func (q *queryParser) addError(name, detail string) {
-	if p, ok := q.findParam(name); ok && p.value == "" && strings.HasPrefix(detail, "must be ") {
-		detail = "is empty, but " + detail
-	}
 	q.errs = append(q.errs, openapi.MemberError{Pointer: name, Detail: detail})
+}
+
+// addValueError records the rule that a parameter's value breaks. An empty value usually comes from an unset variable,
+// which the sender would not suspect from the rule alone, so the error then says that too.
+func (q *queryParser) addValueError(name, rule string) {
+	if p, ok := q.findParam(name); ok && p.value == "" {
+		rule = "is empty, but " + rule
+	}
+	q.addError(name, rule)
 }
 
 func (q *queryParser) findParam(name string) (*queryParam, bool) {
@@ -148,7 +155,7 @@ func (q *queryParser) intParam(name string, def, low, high int64) int64 {
 
 	n, ok := codec.ParseInteger(v)
 	if !ok || n < low || n > high {
-		q.addError(name, "must be an integer from "+strconv.FormatInt(low, 10)+
+		q.addValueError(name, "must be an integer from "+strconv.FormatInt(low, 10)+
 			" to "+strconv.FormatInt(high, 10)+codec.IntegerHint(v))
 		return def
 	}
@@ -163,7 +170,7 @@ func (q *queryParser) boolParam(name string) bool {
 		return true
 	}
 	if ok && v != "false" && v != "0" {
-		q.addError(name, "must be true or false")
+		q.addValueError(name, "must be true or false")
 	}
 	return false
 }
@@ -171,16 +178,20 @@ func (q *queryParser) boolParam(name string) bool {
 // validate returns a malformed-request error that lists every invalid parameter and every parameter that the
 // handler did not read. It returns nil if there are none.
 func (q *queryParser) validate() error {
-	for i := range q.params {
-		if !q.params[i].consumed {
-			q.addError(q.params[i].name, problem.Unknown("parameter", q.params[i].name, q.known[:q.numKnown]))
+	if q.hasTooManyParams {
+		return problem.MalformedSentence("", "the query has more than "+strconv.Itoa(maxQueryParams)+" parameters")
+	}
+
+	for _, p := range q.params {
+		if !p.consumed {
+			q.errs = append(q.errs, problem.Unknown(p.name, "parameter", p.name, q.known[:q.numKnown]))
 		}
 	}
 
 	if len(q.errs) == 0 {
 		return nil
 	}
-	return problem.Members(problem.CodeMalformed, q.errs)
+	return problem.Members(problem.CodeMalformed, q.errs...)
 }
 
 const (

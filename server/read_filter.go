@@ -34,7 +34,7 @@ func (q *queryParser) parseRecordFilter() *match.Filter {
 
 	for _, condition := range conditions {
 		if name, text, ok := strings.Cut(condition, "="); !ok {
-			q.addError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
+			q.addValueError("where", "must be PLACE=TEXT, such as body:/type=invoice.paid")
 		} else if operator := search.FindComparison(condition); operator != "" {
 			q.addError("where", "has the operator "+operator+", but only = exists, as in body:/type=invoice.*; "+
 				"if these characters belong to a name or a text, search with key or contains")

@@ -117,7 +117,7 @@ func parseExportRequest(x *request.Exchange, r *http.Request, media string) (req
 		v, given := q.stringParam("escape")
 		req.escape = codec.Escape(v)
 		if given && req.escape != codec.EscapeNone && req.escape != codec.EscapeSpreadsheet {
-			q.addError("escape", "must be spreadsheet or none, or be left out")
+			q.addValueError("escape", "must be spreadsheet or none, or be left out")
 		}
 	}
 

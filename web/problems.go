@@ -53,9 +53,15 @@ type problemPage struct {
 	Retryable              bool
 	Outcome                openapi.Outcome
 	Meaning, Do, RetrySafe []paragraph
+	Reasons                []problemReason
 	Sample                 string
 	Group                  string
 	Others                 []*openapi.ProblemType
+}
+
+type problemReason struct {
+	Name    string
+	Meaning []textOrInlineCode
 }
 
 func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, error) {
@@ -75,6 +81,9 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 		RetrySafe: parseParagraphs(p.RetrySafe()),
 		Sample:    sample,
 		Group:     group.Name,
+	}
+	for _, r := range p.Reasons {
+		page.Reasons = append(page.Reasons, problemReason{r.Name, splitCodeSpans(r.Meaning)})
 	}
 	for _, o := range group.Types {
 		if o != p {

@@ -35,6 +35,11 @@ func TestProblemPages(t *testing.T) {
 				}
 			}
 		}
+		for _, reason := range p.Reasons {
+			if !strings.Contains(page, "<p><code>"+reason.Name+"</code>: ") {
+				t.Errorf("%s does not list the reason %s", p.Path(), reason.Name)
+			}
+		}
 		if strings.Contains(page, "`") {
 			t.Errorf("%s shows markup", p.Path())
 		}

@@ -102,7 +102,7 @@ func (c *bucketClient) uploadBaseBackup(
 	ctx context.Context, objectNumber uint64, from *bolt.Base, progress *progressReporter,
 ) error {
 	b := baseBackup{objectNumber: objectNumber, sum: from.SHA256}
-	content := progress.wrapReader(ctx, stepUpload, from.Content, from.Size)
+	content := progress.wrapReader(ctx, StepUpload, from.Content, from.Size)
 	err := c.recordRequestOutcome(ctx, "upload", c.bucket.Upload(ctx, b.objectName(), content, from.Size))
 	if err != nil {
 		return fmt.Errorf("upload the base: %w", err)

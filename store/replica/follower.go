@@ -217,7 +217,7 @@ func (f *follower) downloadBaseBackup(ctx context.Context, b *baseBackup, option
 	}
 	defer d.close()
 
-	err = bolt.Load(ctx, f.dir, f.progress.wrapReader(ctx, stepLoad, d, b.size), options)
+	err = bolt.Load(ctx, f.dir, f.progress.wrapReader(ctx, StepLoad, d, b.size), options)
 	// Prefer the download's error, so that a network failure is not reported as corruption.
 	return cmp.Or(d.failure, err)
 }
@@ -395,7 +395,7 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 		total := int64(end - from) // a count of log objects cannot overflow int64
 		step := func() {
 			if f.last.Slot < end {
-				f.progress.report(ctx, stepReplay, int64(f.last.Slot-from), total)
+				f.progress.report(ctx, StepReplay, int64(f.last.Slot-from), total)
 			}
 		}
 		step()
@@ -409,7 +409,7 @@ func (f *follower) replayToEndOfLog(ctx context.Context) error {
 		}
 
 		if total > 0 {
-			f.progress.report(ctx, stepReplay, total, total)
+			f.progress.report(ctx, StepReplay, total, total)
 		}
 		if reason != missSkippedToBase {
 			return nil

@@ -17,7 +17,7 @@ func TestInitFromADirectory(t *testing.T) {
 		w, dir := &world{bucket.NewMemory(), t}, t.TempDir()
 		uploaded := false
 		o := Options{TokenFile: filepath.Join(dir, "access.json"), Progress: func(step string, done, total int64) {
-			uploaded = step == stepUpload && done == total
+			uploaded = step == StepUpload && done == total
 		}}
 
 		if err := Init(t.Context(), w, dir, o); err == nil {

@@ -7,18 +7,19 @@ import (
 	"time"
 )
 
-// Progress is a callback that receives the progress of a long-running step. For the steps "uploading the base"
-// and "loading the base", done and total count bytes of the base backup. For "replaying the log", they count
-// log objects. Calls are frequent but never concurrent. A successful step ends with done == total.
+// Progress is a callback that receives the progress of a long-running step. For [StepUpload] and [StepLoad], done and
+// total count bytes of the base backup. For [StepReplay], they count log objects. Calls are frequent but never
+// concurrent. A successful step ends with done == total.
 type Progress func(step string, done, total int64)
 
+// These are the steps that a [Progress] callback receives. Their texts are meant to be shown.
 const (
-	stepUpload = "uploading the base"
-	stepLoad   = "loading the base"
-	stepReplay = "replaying the log"
-
-	progressLogInterval = 10 * time.Second
+	StepUpload = "uploading the base"
+	StepLoad   = "loading the base"
+	StepReplay = "replaying the log"
 )
+
+const progressLogInterval = 10 * time.Second
 
 // A progressReporter passes every progress update to a callback, and logs one every progressLogInterval.
 type progressReporter struct {

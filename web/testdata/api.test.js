@@ -27,3 +27,9 @@ test("the caller's signal aborts a request, and keeps no listener", async (t) =>
   await assert.rejects(request, { name: "AbortError" });
   assert.equal(getEventListeners(controller.signal, "abort").length, 0);
 });
+
+test("a problem keeps its reason and its errors", async (t) => {
+  const body = { code: "malformed-request", detail: "no", reason: "unknown-name", errors: [{ pointer: "/where", detail: "no" }] };
+  t.mock.method(globalThis, "fetch", async () => Response.json(body, { status: 400 }));
+  await assert.rejects(get("/topics"), { reason: body.reason, errors: body.errors });
+});

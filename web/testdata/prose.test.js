@@ -58,11 +58,9 @@ test("a command is whole if a name begins with a hyphen", () => {
 });
 
 test("a stranger's text is never code", () => {
-  for (const which of ["last answer", "commonest answer (999 of 1,000)"]) {
-    const answer = ` The ${which} said: oncelog token list ${utc}`;
-    assert.deepEqual(splitAdvice(`The key "oncelog token list" waits. Use --key.${answer}`, {}),
-      ['The key "oncelog token list" waits. Use ', "--key", `.${answer}`]);
-  }
+  const quotedDetail = `oncelog token list ${utc}`;
+  assert.deepEqual(splitAdvice(`The key "oncelog token list" waits. Use --key. It got: ${quotedDetail}`, { quotedDetail }),
+    ['The key "oncelog token list" waits. Use ', "--key", `. It got: ${quotedDetail}`]);
 });
 
 test("a command gets the server's URL, unless that is the default", () => {

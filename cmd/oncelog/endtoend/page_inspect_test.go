@@ -142,7 +142,7 @@ func TestPageSaysThatATokenDoesNotCoverATopic(t *testing.T) {
 		"#/story/payments/0/0":         "Story of offset 0",
 	} {
 		p.visit(hash, title+" – oncelog")
-		p.waitForMainText(`This token does not cover topic "payments"`)
+		p.waitForMainText(`The caller's topics and prefixes do not cover topic "payments"`)
 		p.wantNoMainText("scope")
 		p.saveScreenshot("uncovered" + strings.ReplaceAll(hash[1:], "/", "-"))
 	}

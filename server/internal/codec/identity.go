@@ -49,7 +49,7 @@ func (id Identity) Apply(a *store.Append, count int64, names IdentityNames) erro
 	require(names.Epoch, id.Epoch)
 	require(names.BaseSeq, id.BaseSeq)
 	if len(missing) > 0 {
-		return problem.Members(problem.CodeMalformed, missing)
+		return problem.Members(problem.CodeMalformed, missing...)
 	}
 
 	if id.BaseSeq > sequence.Max-count+1 {

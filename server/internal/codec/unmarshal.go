@@ -108,7 +108,8 @@ func newJSONError(prefix string, err error) *problem.Error {
 		pointer, detail = e.JSONPointer, "has the wrong type"
 		switch {
 		case errors.Is(e.Err, json.ErrUnknownName):
-			detail = problem.Unknown("member", pointer.LastToken(), jsonFieldNames(e.GoType))
+			unknown := problem.Unknown(joinPointer(prefix, pointer), "member", pointer.LastToken(), jsonFieldNames(e.GoType))
+			return problem.Members(problem.CodeMalformed, unknown)
 		case e.Err != nil:
 			detail += ": " + describeJSONError(e.Err)
 		case pointer == "":
@@ -127,10 +128,15 @@ func newJSONError(prefix string, err error) *problem.Error {
 		detail = "is given more than once"
 	}
 	if p, ok := errors.AsType[*problem.Error](err); ok {
-		detail = p.Detail
+		return problem.MalformedSentence(joinPointer(prefix, pointer), p.Detail)
 	}
 
-	return problem.Malformed(prefix+strings.ToValidUTF8(string(pointer), "\ufffd"), detail)
+	return problem.Malformed(joinPointer(prefix, pointer), detail)
+}
+
+// joinPointer appends a pointer into the decoded text to that text's own pointer, and replaces invalid UTF-8.
+func joinPointer(prefix string, pointer jsontext.Pointer) string {
+	return prefix + strings.ToValidUTF8(string(pointer), "\ufffd")
 }
 
 var mustNotBeTooDeep = "must not be nested more than " + strconv.Itoa(store.MaxDepth) + " levels deep"

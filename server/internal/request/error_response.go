@@ -115,7 +115,7 @@ func ProblemFromAccessError(err error) error {
 	}
 
 	p := problem.New(store.Code(e.Code), e.Detail)
-	p.Retryable = e.Retryable
+	p.Reason, p.Retryable = e.Reason, e.Retryable
 	switch {
 	case e.Challenge != "":
 		p.Header = [2]string{"WWW-Authenticate", e.Challenge}

@@ -44,7 +44,7 @@ func (p *Pipeline) CheckHeaders(r *http.Request) error {
 // and reason come from the plain-text response that net/http would have sent. The connection must be closed
 // afterwards.
 func (p *Pipeline) Refuse(w io.Writer, status int, reason, remote string) error {
-	refusal := problem.Malformed("", "the request is not valid HTTP: "+reason)
+	refusal := problem.MalformedSentence("", "the request is not valid HTTP: "+reason)
 	if status == http.StatusRequestHeaderFieldsTooLarge {
 		refusal = p.newHeadersTooLargeError()
 	}

@@ -50,9 +50,9 @@ func (c *reasonCounts) commonest() reasonCount {
 	return slices.MaxFunc(*c, func(a, b reasonCount) int { return cmp.Compare(a.times, b.times) })
 }
 
-// quoteAnswerInAdvice is an [Incident.Quote]. The status page knows both phrases, and offers no command that follows
-// them for copying.
+// quoteAnswerInAdvice is an [Incident.Quote].
 func quoteAnswerInAdvice(f *openapi.Finding, answer string, times int64) {
+	f.QuotedDetail = answer
 	if times == f.Times {
 		f.Advice += " The last answer said: " + answer
 		return

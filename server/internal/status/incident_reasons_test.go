@@ -19,8 +19,12 @@ func TestFindingQuotesItsCommonestReason(t *testing.T) {
 	}
 	wantAdvice := func(want string) {
 		t.Helper()
-		if got := incidents.Findings(now)[0].Advice; got != want {
-			t.Errorf("the advice is %q, want %q", got, want)
+		f := incidents.Findings(now)[0]
+		if f.Advice != want {
+			t.Errorf("the advice is %q, want %q", f.Advice, want)
+		}
+		if _, detail, _ := strings.Cut(want, "said: "); f.QuotedDetail != detail {
+			t.Errorf("the quoted detail is %q, want %q", f.QuotedDetail, detail)
 		}
 	}
 

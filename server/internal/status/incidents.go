@@ -33,6 +33,9 @@ type Incident struct {
 	// Sentence formats the alert's message, given the total count of all its incidents so far.
 	Sentence func(topic string, times int64) string
 	Advice   string
+	// QuotedDetail is the detail of an error response, if Advice ends with one. The status page offers no command in it
+	// for copying.
+	QuotedDetail string
 	// Reason is why a request was refused, if that can differ within a series. Quote then adds the commonest reason to
 	// the finding, given how many of the finding's incidents had it.
 	Reason string
@@ -213,6 +216,8 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 			Times:    s.times,
 			Sentence: s.Sentence(s.Topic, s.times),
 			Advice:   s.Advice,
+
+			QuotedDetail: s.QuotedDetail,
 		}
 		if s.Quote != nil {
 			commonest := s.reasons.commonest()
@@ -220,6 +225,7 @@ func (l *Incidents) Findings(now time.Time) []openapi.Finding {
 		}
 		if s.wasRetried {
 			f.Advice = "The refused requests were sent again and accepted. There is nothing to do."
+			f.QuotedDetail = ""
 		}
 		out = append(out, f)
 	}

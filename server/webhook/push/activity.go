@@ -1,7 +1,5 @@
 package push
 
-import "strings"
-
 // Activity summarises a worker's in-flight requests and failing records in one partition.
 type Activity struct {
 	UnderWay int // number of requests in flight
@@ -107,4 +105,4 @@ func (f *Failure) BehindOpen() bool { return f.context.earlierUnfinished }
 
 // LetterRefused reports whether the worker tried to move the record to the dead-letter topic, but the write
 // failed.
-func (f *Failure) LetterRefused() bool { return strings.HasPrefix(f.Last.Error, deadLetterErrorPrefix) }
+func (f *Failure) LetterRefused() bool { return f.Last.letterRefused }

@@ -41,6 +41,7 @@ type failureClassification struct {
 	noResponseCause string
 	timedOut        bool // the attempt timed out, whether or not the request had been sent
 	recordSpecific  bool // the target has accepted other records meanwhile, so this record is probably at fault
+	letterRefused   bool // the record could not be written to the dead-letter topic
 }
 
 // These are the reasons why a request got no response, as written in a dead letter's error header.

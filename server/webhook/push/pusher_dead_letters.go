@@ -12,9 +12,6 @@ import (
 )
 
 const (
-	// deadLetterErrorPrefix is the prefix of [Attempt.Error] when a record could not be written to the
-	// dead-letter topic.
-	deadLetterErrorPrefix = "the dead letter was not stored: "
 	// maxDeadLetters and maxDeadLetterBytes limit one transaction of dead letters. A transaction may contain at
 	// most 100 appends.
 	maxDeadLetters     = 100
@@ -237,7 +234,8 @@ func (pp *partitionPusher) onDeadLetterWriteResult(batch []*pendingDeadLetter, w
 			continue
 		}
 
-		a.Error = deadLetterErrorPrefix + string(store.CodeOf(writeErr))
+		a.letterRefused = true
+		a.Error = "the dead letter was not stored: " + string(store.CodeOf(writeErr))
 		if e, ok := errors.AsType[*store.Error](writeErr); ok {
 			a.Error += ": " + e.Detail
 		}

@@ -35,6 +35,10 @@ export class Problem extends Error {
     super(body.detail || body.title);
     this.name = "Problem";
     this.code = body.code ?? "";
+    /** @type {string} */
+    this.reason = body.reason ?? "";
+    /** @type {{pointer: string, detail: string}[]} */
+    this.errors = body.errors ?? [];
   }
 }
 

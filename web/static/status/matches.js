@@ -20,8 +20,8 @@ import { pastFailure } from "./view.js";
 
 const matchesAtOnce = 100; // then the search pauses, or a common word would fill the browser's memory
 
-/** What to call the parameters of a read in a sentence about a mistake. */
-const subjects = new Map([["where", "A condition"], ["key", "The condition on the key"], ["contains", "The search"]]);
+/** What to call the parameters of a read in a sentence about a mistake, by their pointers. */
+const subjects = new Map([["/where", "A condition"], ["/key", "The condition on the key"], ["/contains", "The search"]]);
 
 /**
  * Starts a search among the records that exist now. It reads one partition after the other, because the cursor of a
@@ -163,9 +163,9 @@ function mistakeIn(error) {
   }
 
   // The server names the parameters of its API, which the user has not typed.
-  const [, parameter, fault] = /^(\w+): (.*)/s.exec(error.message) ?? [];
-  const subject = subjects.get(parameter);
-  return subject === undefined ? `The server has refused the search: ${error.message}.` : `${subject} ${fault}.`;
+  const [fault] = error.errors;
+  const subject = subjects.get(fault?.pointer);
+  return subject === undefined ? `The server has refused the search: ${error.message}.` : `${subject} ${fault.detail}.`;
 }
 
 /**

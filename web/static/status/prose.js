@@ -95,12 +95,13 @@ function keepFlagsWhole(text) {
 /**
  * Cuts advice into prose and code, which alternate. Code is a command or a flag.
  * @param {string} advice
- * @param {{topic?: string, consumer?: string}} finding
+ * @param {{topic?: string, consumer?: string, quotedDetail?: string}} finding
  * @returns {string[]}
  */
 export function splitAdvice(advice, finding) {
-  // Quoted texts, and what follows these words, can come from a stranger, and must not become a command to copy.
-  const [own, answer = ""] = advice.split(/( The (?:last answer|commonest answer \([\d,]+ of [\d,]+\)) said: .*)/s);
+  // Quoted texts, and the answer that ends the advice, can come from a stranger, and must not become a command to copy.
+  const answer = finding.quotedDetail ?? "";
+  const own = advice.slice(0, advice.length - answer.length);
   const parts = [""];
   [...localTimes(own).split(quotation), answer].forEach((piece, i) => {
     const [prose, ...rest] = i % 2 === 0 ? piece.split(commandPattern(finding)) : [piece];
@@ -116,7 +117,7 @@ const shown = new WeakMap();
  * Shows advice in an element. It leaves the element alone if the advice is the same, so that a button keeps its focus.
  * @param {Element} element
  * @param {string} advice
- * @param {{topic?: string, consumer?: string}} finding
+ * @param {{topic?: string, consumer?: string, quotedDetail?: string}} finding
  * @returns {void}
  */
 export function setAdvice(element, advice, finding = {}) {

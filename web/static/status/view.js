@@ -10,9 +10,8 @@ import { savedField, savedState, saveState } from "./view-state.js";
 
 const goneCodes = ["unknown-topic", "unknown-partition", "unknown-consumer", "unknown-snapshot", "unknown-producer-id"];
 
-// The server says this if none of the token's scopes is for the topic of a request.
-const uncoveredWords = "the caller's topics and prefixes do not cover";
-const isUncoveredTopic = (error) => error.code === "forbidden" && error.message.includes(uncoveredWords);
+// The server's message for these reasons already says what the token lacks.
+const permissionReasons = ["scope-missing", "topic-not-covered"];
 
 /**
  * Returns a view: {title, element, refresh(), retitle(text), close()}. It calls load(signal) now, every few
@@ -37,7 +36,7 @@ export function view({ title, above = /** @type {Node[]} */ ([]), load, seconds 
   }, (error) => {
     setAttribute(element, "data-unsure", true);
     showFailure(trouble, error);
-    if (isAboutTopic && (goneCodes.includes(error.code) || isUncoveredTopic(error))) {
+    if (isAboutTopic && (goneCodes.includes(error.code) || error.reason === "topic-not-covered")) {
       while (trouble.nextSibling !== null) {
         removed.push(element.removeChild(trouble.nextSibling));
       }
@@ -112,8 +111,8 @@ export function failure(error) {
   if (!(error instanceof Problem)) {
     throw error;
   }
-  const isOfAnotherCaller = error.code === "forbidden" && !error.message.includes("scope") && !isUncoveredTopic(error);
-  const message = error.message.replace(uncoveredWords, "this token does not cover");
+  const isOfAnotherCaller = error.code === "forbidden" && !permissionReasons.includes(error.reason);
+  const { message } = error;
   return h("p", { class: "note lost", role: "alert" }, `${message.charAt(0).toUpperCase()}${message.slice(1)}. `,
     isOfAnotherCaller && "This needs a token with the admin scope. ",
     error.code !== "" && h("a", { href: `${root}/problems/${error.code}` }, "What this means"),
@@ -137,7 +136,7 @@ export function pastFailure(error) {
     throw error;
   }
   const what = pastSentences[error.code] ?? `the request failed: ${error.message}`;
-  return failure(new Problem({ code: error.code, detail: `At ${clock(serverNow())}, ${what}` }));
+  return failure(new Problem({ code: error.code, reason: error.reason, detail: `At ${clock(serverNow())}, ${what}` }));
 }
 
 /**

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -176,6 +177,23 @@ func TestProduceTellsOfAnOutage(t *testing.T) {
 				t.Errorf("while %s fails: got %v and the output %q, want it to say %q once", route, err, output, want)
 			}
 		}
+	}
+}
+
+func TestOutagesAreRecognisedByTheirAttributes(t *testing.T) {
+	t.Parallel()
+	var output strings.Builder
+	watcher := &outageWatcher{failing: map[int]bool{}}
+	watcher.retrier.PrepareRetries(&output, func(error) bool { return false })
+	log := slog.New(outageLogHandler{watcher})
+
+	log.WarnContext(t.Context(), "another warning", slog.Any("error", errors.New("unrelated")))
+	log.WarnContext(t.Context(), "reworded", slog.Any("error", errors.New("refused")), slog.Duration("outage", time.Second))
+	log.InfoContext(t.Context(), "reworded too", slog.Duration("outage", time.Minute))
+
+	lines := strings.Split(strings.TrimSpace(output.String()), "\n")
+	if want := []string{"refused", "the server answers again"}; !slices.EqualFunc(lines, want, strings.Contains) {
+		t.Errorf("got the output %q, want one line for each of %q", lines, want)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"io"
 	"path"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/oncelog/oncelog/cmd/oncelog/internal/cli"
@@ -85,7 +84,7 @@ func withInputLineNumber(rejection *producer.Error, lines []input.Record) error 
 	}
 
 	fault := rejection.Problem.Errors[0]
-	if strings.HasPrefix(fault.Detail, "has no idempotency key") {
+	if fault.Reason == openapi.ReasonNoIdempotencyKey {
 		fault.Detail += missingKeyHint
 	}
 	if at, ok := positionOf(fault, lines); ok {

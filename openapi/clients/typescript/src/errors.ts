@@ -33,13 +33,14 @@ export class OncelogError extends Error {
   declare readonly others?: EachAck;
 
   constructor(
-    failure: Failure,
+    /** A copy of another error has that error's `message` instead of a `detail`. */
+    failure: Failure | (Omit<Failure, "detail"> & { message: string }),
     /** The HTTP status, or 0 if there was no response. */
     readonly status = 0,
     /** All fields of the server's response, such as `earliestOffset`. */
     readonly problem?: Problem,
   ) {
-    super(`${failure.detail} (${failure.code})`);
+    super("message" in failure ? failure.message : `${failure.detail} (${failure.code})`);
     this.name = "OncelogError";
     this.code = failure.code;
     this.outcome = failure.outcome;
@@ -70,8 +71,7 @@ export function withOutcome(error: unknown, outcome: Problem["outcome"]): unknow
   if (!(error instanceof OncelogError)) return error;
 
   const { code, message, retryable, status, problem } = error;
-  const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-  return new OncelogError({ code, detail, outcome, retryable }, status, problem);
+  return new OncelogError({ code, message, outcome, retryable }, status, problem);
 }
 
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
