@@ -10,12 +10,14 @@ export class OncelogError extends Error {
     /** "not-applied": nothing was stored; "unknown": the record may have been stored. */
     outcome;
     retryable;
-    constructor(failure, 
+    constructor(
+    /** A copy of another error has that error's `message` instead of a `detail`. */
+    failure, 
     /** The HTTP status, or 0 if there was no response. */
     status = 0, 
     /** All fields of the server's response, such as `earliestOffset`. */
     problem) {
-        super(`${failure.detail} (${failure.code})`);
+        super("message" in failure ? failure.message : `${failure.detail} (${failure.code})`);
         this.status = status;
         this.problem = problem;
         this.name = "OncelogError";
@@ -44,8 +46,7 @@ export function withOutcome(error, outcome) {
     if (!(error instanceof OncelogError))
         return error;
     const { code, message, retryable, status, problem } = error;
-    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-    return new OncelogError({ code, detail, outcome, retryable }, status, problem);
+    return new OncelogError({ code, message, outcome, retryable }, status, problem);
 }
 /** Tells whether records were refused as malformed or too large. The server may then still accept other records. */
 export const blamesContent = (error) => error instanceof OncelogError && [400, 413, 422].includes(error.status);

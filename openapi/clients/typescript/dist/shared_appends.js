@@ -184,6 +184,5 @@ function errorOfItem({ code, message, retryable, status, problem }, outcome) {
     const ownProblem = problem && { ...problem, outcome };
     delete ownProblem?.acks;
     delete ownProblem?.errors;
-    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-    return new OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+    return new OncelogError({ code, message, outcome, retryable }, status, ownProblem);
 }

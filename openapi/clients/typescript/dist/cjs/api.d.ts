@@ -2257,6 +2257,8 @@ export interface components {
              * @example 7
              */
             pid?: number;
+            /** @description The `detail` of an error response, if the advice ends with one. It can contain text from the refused request. */
+            quotedDetail?: string;
             /**
              * @description A one-sentence description of the problem.
              * @example Producer 7 left a gap in partition 0 of topic "orders": sequences 3 to 4 are missing.
@@ -2611,6 +2613,8 @@ export interface components {
              * @example /records/0/value
              */
             pointer: string;
+            /** @description The cause of this error, where a program needs it. It has the same values as the problem's `reason`. */
+            reason?: string;
         };
         /** @description NewestBatch describes the newest batch of a producer in any partition. */
         NewestBatch: {
@@ -2900,7 +2904,7 @@ export interface components {
             /** @description For records-trimmed errors when reading a whole topic, a cursor that resumes after the deleted records. */
             cursor?: string;
             /**
-             * @description A human-readable explanation of what went wrong with this request.
+             * @description A human-readable explanation of what went wrong with this request. Its wording may change.
              * @example base sequence 5 is 2 ahead of the expected 3; send what is missing first
              */
             detail: string;
@@ -2968,6 +2972,8 @@ export interface components {
              * @description For key-reused errors, the partition of the first append with the idempotency key.
              */
             partition?: number;
+            /** @description Tells apart the causes of an error code, where a program needs that. The page in `type` lists the code's reasons. Later releases may add reasons, so treat one that you do not know as absent. */
+            reason?: string;
             /**
              * Format: int64
              * @description For sequence errors, the baseSeq of the rejected batch.

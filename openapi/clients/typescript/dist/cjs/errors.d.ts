@@ -28,7 +28,11 @@ export declare class OncelogError extends Error {
     readonly refusedIndexes?: number[];
     /** Set together with `refusedIndexes`. It is the result for the other values, which are all stored. */
     readonly others?: EachAck;
-    constructor(failure: Failure, 
+    constructor(
+    /** A copy of another error has that error's `message` instead of a `detail`. */
+    failure: Failure | (Omit<Failure, "detail"> & {
+        message: string;
+    }), 
     /** The HTTP status, or 0 if there was no response. */
     status?: number, 
     /** All fields of the server's response, such as `earliestOffset`. */

@@ -190,6 +190,5 @@ function errorOfItem({ code, message, retryable, status, problem }, outcome) {
     const ownProblem = problem && { ...problem, outcome };
     delete ownProblem?.acks;
     delete ownProblem?.errors;
-    const detail = message.replace(` (${code})`, ""); // the constructor adds the code again
-    return new errors_js_1.OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+    return new errors_js_1.OncelogError({ code, message, outcome, retryable }, status, ownProblem);
 }

@@ -183,6 +183,5 @@ function copyWithOutcome({ code, message, retryable, status, problem }, outcome)
     const ownProblem = problem && { ...problem, outcome };
     delete ownProblem?.errors; // they point into the combined request
     delete ownProblem?.acks;
-    const detail = message.slice(0, -` (${code})`.length); // the constructor adds the code again
-    return new errors_js_1.OncelogError({ code, detail, outcome, retryable }, status, ownProblem);
+    return new errors_js_1.OncelogError({ code, message, outcome, retryable }, status, ownProblem);
 }
