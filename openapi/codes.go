@@ -24,8 +24,6 @@ type ProblemType struct {
 	Meaning string
 	// Do tells the user how to resolve the error.
 	Do string
-	// Reasons lists the values that [Problem.Reason] can have with this code.
-	Reasons []ProblemReason
 	// Example holds sample values for the fields that vary from one error response to the next, such as detail.
 	// [ProblemType.Sample] fills in the remaining fields.
 	Example Problem

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"maps"
 	"slices"
 	"strings"
@@ -20,15 +21,15 @@ func TestEachReasonIsListedUnderACode(t *testing.T) {
 
 	var constants []string
 	for node := range ast.Preorder(file) {
-		if literal, ok := node.(*ast.BasicLit); ok {
-			constants = append(constants, strings.Trim(literal.Value, `"`))
+		if constant, ok := node.(*ast.ValueSpec); ok {
+			constants = append(constants, strings.Trim(types.ExprString(constant.Values[0]), `"`))
 		}
 	}
 	slices.Sort(constants)
 
 	listed := map[string]bool{}
 	for _, p := range openapi.ProblemTypes() {
-		for _, reason := range p.Reasons {
+		for _, reason := range p.Reasons() {
 			listed[reason.Name] = true
 			if reason.Meaning == "" {
 				t.Errorf("%s does not explain its reason %s", p.Code, reason.Name)

@@ -66,7 +66,7 @@ func (a *response) wantProblem(code string) openapi.Problem {
 		a.t.Fatalf("got %s, want a detail, an instance and a requestId", a.body)
 	}
 
-	isListed := slices.ContainsFunc(want.Reasons, func(r openapi.ProblemReason) bool { return r.Name == p.Reason })
+	isListed := slices.ContainsFunc(want.Reasons(), func(r openapi.ProblemReason) bool { return r.Name == p.Reason })
 	if p.Reason != "" && !isListed {
 		a.t.Fatalf("the page of the code does not list the reason: %s", a.body)
 	}

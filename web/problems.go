@@ -82,7 +82,7 @@ func newProblemPage(p *openapi.ProblemType, group problemGroup) (*problemPage, e
 		Sample:    sample,
 		Group:     group.Name,
 	}
-	for _, r := range p.Reasons {
+	for _, r := range p.Reasons() {
 		page.Reasons = append(page.Reasons, problemReason{r.Name, splitCodeSpans(r.Meaning)})
 	}
 	for _, o := range group.Types {

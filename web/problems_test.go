@@ -35,7 +35,7 @@ func TestProblemPages(t *testing.T) {
 				}
 			}
 		}
-		for _, reason := range p.Reasons {
+		for _, reason := range p.Reasons() {
 			if !strings.Contains(page, "<p><code>"+reason.Name+"</code>: ") {
 				t.Errorf("%s does not list the reason %s", p.Path(), reason.Name)
 			}
