@@ -116,6 +116,43 @@ func TestGrowsTheTargetToAMultipleWhileItsConsumerIsBehind(t *testing.T) {
 	}
 }
 
+func TestWarnsOfOrderOnlyIfTheTargetGrowsToNoMultiple(t *testing.T) {
+	t.Parallel()
+	for partitions, wantWarning := range map[int]bool{3: true, 4: false} {
+		source, target := newServers(t, partitions)
+		target.createTopic(2, openapi.TopicConfig{})
+		target.add(0, "old")
+		source.add(2, "a")
+
+		r := startRelay(source, target)
+
+		target.wantValues(2, "a")
+		if strings.Contains(r.output(), "is not a multiple of 2") != wantWarning {
+			t.Errorf("with %d partitions, the relay says %q", partitions, r.output())
+		}
+	}
+}
+
+func TestWarnsOfKeysAgainWhenTheTargetGrows(t *testing.T) {
+	t.Parallel()
+	source, target := newServers(t, 1)
+	target.createTopic(2, openapi.TopicConfig{})
+	source.add(0, "a")
+	r := startRelay(source, target)
+	target.wantValues(0, "a")
+	if _, err := target.client.CommitPosition(t.Context(), topic, "stock", 0, openapi.CommitRequest{}); err != nil {
+		t.Fatal(err)
+	}
+
+	source.setPartitions(3)
+	source.add(2, "b")
+
+	target.wantValues(2, "b")
+	if n := strings.Count(r.output(), "keys are placed differently"); n != 2 {
+		t.Errorf("the relay says %q, want a warning for 2 partitions, and one for 4", r.output())
+	}
+}
+
 func TestClaimsItsNameAgainAndWarnsOnceOfMorePartitions(t *testing.T) {
 	t.Parallel()
 	source, target := newServers(t, 1)
