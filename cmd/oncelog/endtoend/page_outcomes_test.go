@@ -39,8 +39,9 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 
 	p.visit("#/consumers/orders/billing", "billing – oncelog")
 	p.clickButton("main", "Move…")
-	p.waitForText("dialog", "2 records are waiting. 2 later records are already processed.")
-	for _, move := range [][2]string{{"1", `"billing" will receive 2 records again.`}, {"3", "This skips 1 record,"}} {
+	unit := wordsForStore("record", "offset")
+	p.waitForText("dialog", "2 "+unit+"s are waiting. 2 later "+unit+"s are already processed.")
+	for _, move := range [][2]string{{"1", "2 " + unit + "s again."}, {"3", "This skips 1 " + unit + ","}} {
 		eval[bool](p,
 			`{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
 		p.waitForText("#move-consequence", move[1])
