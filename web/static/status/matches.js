@@ -163,9 +163,11 @@ function mistakeIn(error) {
   }
 
   // The server names the parameters of its API, which the user has not typed.
-  const [fault] = error.errors;
-  const subject = subjects.get(fault?.pointer);
-  return subject === undefined ? `The server has refused the search: ${error.message}.` : `${subject} ${fault.detail}.`;
+  const faults = error.errors.filter(({ pointer }) => subjects.has(pointer));
+  if (faults.length === 0) {
+    return `The server has refused the search: ${error.message}.`;
+  }
+  return faults.map(({ pointer, detail }) => `${subjects.get(pointer)} ${detail}.`).join(" ");
 }
 
 /**
