@@ -24,6 +24,10 @@ def held(request, send):
         time.sleep(0.02)
     return send(request)
 
+def await_graceful_stop():
+    while "Gracefully killing worker" not in Path("output").read_text():
+        time.sleep(0.02)
+
 log = Client(os.environ["URL"], intercept=held)
 exec(os.environ["WHILE_LOADING"])
 
@@ -158,7 +162,7 @@ class UwsgiTest(Case):
         self.stop()
 
         self.assertEqual(self.values(self.name), [0, 1])
-        self.assertTrue((self.folder / "exited").exists())
+        self.assertTrue((self.folder / "exited").exists(), (self.folder / "output").read_text())
 
     def test_programs_exit_function(self):
         self.start("--master", while_loading=OWN_EXIT)
@@ -166,12 +170,19 @@ class UwsgiTest(Case):
         self.assert_stop_runs_programs_exit_function()
 
     def test_programs_exit_function_after_a_request_that_has_begun_during_the_stop(self):
+        self.assert_busy_worker_runs_programs_exit_function("SIG_DFL")
+
+    def test_programs_exit_function_of_a_busy_worker_under_nohup(self):
+        self.assert_busy_worker_runs_programs_exit_function("SIG_IGN")
+
+    def assert_busy_worker_runs_programs_exit_function(self, inherited_handler):
         patience = "import oncelog._runtime.uwsgi as guard; guard._REQUEST_WAIT = 40"  # for a busy machine
-        self.start("--master", while_loading=f"{OWN_EXIT}; {patience}")
+        inherit = f"signal.signal(signal.SIGHUP, signal.{inherited_handler})"
+        self.start("--master", while_loading=f"{OWN_EXIT}; {patience}; {inherit}")
         self.send(0)
 
         self.uwsgi.terminate()
-        self.begin_slow_request(f"log.send({self.name!r}, 1); time.sleep(1)")
+        self.begin_slow_request(f"log.send({self.name!r}, 1); await_graceful_stop()")
 
         self.assert_stop_runs_programs_exit_function()
 
