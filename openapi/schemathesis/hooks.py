@@ -117,6 +117,8 @@ def before_call(context, case, kwargs):
         case.body = target | ({"all": True} if case.body.get("all") else one)
     if operation in ("events", "listSnapshots"):
         together(query, "topic", "partition")
+    if operation == "listProducers" and "topic" not in query:
+        query.pop("partition", None)  # it needs a topic
     if operation == "events" and "topic" in query:
         query.pop("pid", None)  # one thing to look at
     if operation == "readTopic":
