@@ -162,7 +162,8 @@ func TestPageListsDeadLetters(t *testing.T) {
 	p.waitUntil(`document.querySelector("#move-offset")`)
 	eval[bool](p,
 		`{ const input = document.querySelector("#move-offset"); input.value = 2; input.dispatchEvent(new Event("input")) }`)
-	p.waitForText("#move-consequence", `The consumer "shop" will receive `+wordsForStore("2 records", "the records at 2 offsets"))
+	repeated := wordsForStore("2 records", "the records at 2 offsets")
+	p.waitForText("#move-consequence", `The consumer "shop" will receive `+repeated+" again.")
 	p.checkAppearance("move")
 	p.clickButton("dialog", "Move")
 	handler.wantResent(t, 3, 1, 2, 2, 3)

@@ -41,7 +41,8 @@ func TestPageShowsWhatAConsumerHasNotFinished(t *testing.T) {
 	p.clickButton("main", "Move…")
 	unit := wordsForStore("record", "offset")
 	p.waitForText("dialog", "2 "+unit+"s are waiting. 2 later "+unit+"s are already processed.")
-	for _, move := range [][2]string{{"1", "2 " + unit + "s again."}, {"3", "This skips 1 " + unit + ","}} {
+	repeats := `"billing" will receive ` + wordsForStore("2 records", "the records at 2 offsets") + " again."
+	for _, move := range [][2]string{{"1", repeats}, {"3", "This skips 1 " + unit + ","}} {
 		eval[bool](p,
 			`{ const input = document.querySelector("#move-offset"); input.value = `+move[0]+`; input.dispatchEvent(new Event("input")) }`)
 		p.waitForText("#move-consequence", move[1])
